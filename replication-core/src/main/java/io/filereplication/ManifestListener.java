@@ -19,6 +19,15 @@ public interface ManifestListener {
      */
     void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes);
 
+    /**
+     * Like {@link #changed(Lsn, List, List)}, which it calls by default. The manifest calls this method.
+     *
+     * @param overwritten the entries whose content {@code puts} have replaced, as they were before
+     */
+    default void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+        changed(at, puts, deletes);
+    }
+
     /** A change gave a file other attributes, and left its content as it was. */
     default void attributesChanged(FileEntry entry) {}
 

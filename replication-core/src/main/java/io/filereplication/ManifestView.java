@@ -18,7 +18,10 @@ public interface ManifestView {
     @Nullable
     UUID history();
 
-    /** The current round. A member that promised in a round to hold bytes holds them until that round ends. */
+    /**
+     * The current round. A member that promised in a round to hold bytes holds them until that round ends. The listeners are notified of all
+     * changes of a round before this method returns a later one.
+     */
     long round();
 
     /** Returns the entry at {@code path}, or null. The result is at least as new as {@link #appliedIndex()} was before this call. */

@@ -49,7 +49,8 @@ class ArchitectureTest {
                     time,    ''
                     log,     root time
                     disk,    root time log
-                    store,   root disk time log
+                    trash,   root disk time log
+                    store,   root trash disk time log
                     wire,    root
                     fetch,   root wire store disk time log
                     serve,   root wire store disk time log
@@ -80,10 +81,20 @@ class ArchitectureTest {
     void everyPackageHasALayer() {
         classes()
                 .should()
-                .resideInAnyPackage(
-                        Stream.of("root", "time", "log", "disk", "store", "wire", "fetch", "serve", "pull", "snapshot")
-                                .map(ArchitectureTest::packagePattern)
-                                .toArray(String[]::new))
+                .resideInAnyPackage(Stream.of(
+                                "root",
+                                "time",
+                                "log",
+                                "disk",
+                                "trash",
+                                "store",
+                                "wire",
+                                "fetch",
+                                "serve",
+                                "pull",
+                                "snapshot")
+                        .map(ArchitectureTest::packagePattern)
+                        .toArray(String[]::new))
                 .check(CLASSES);
     }
 
@@ -92,7 +103,7 @@ class ArchitectureTest {
     void whatWorksForOneGroupWritesToTheLogThroughNodeLog() {
         noClasses()
                 .that()
-                .resideInAnyPackage(Stream.of("disk", "store", "fetch", "serve", "pull", "snapshot")
+                .resideInAnyPackage(Stream.of("disk", "trash", "store", "fetch", "serve", "pull", "snapshot")
                         .map(ArchitectureTest::packagePattern)
                         .toArray(String[]::new))
                 .and()

@@ -261,6 +261,7 @@ public final class Manifest implements ManifestView {
     private void announce(ManifestState.Applied change) {
         List<FileEntry> puts = new ArrayList<>(change.edits().size());
         List<FileEntry> deletes = new ArrayList<>();
+        List<FileEntry> overwritten = new ArrayList<>();
         for (Edit edit : change.edits()) {
             FileEntry before = edit.before();
             FileEntry after = edit.after();
@@ -268,12 +269,15 @@ public final class Manifest implements ManifestView {
                 deletes.add(Objects.requireNonNull(before));
             } else if (after.contentLsn().equals(after.lsn())) {
                 puts.add(after);
+                if (before != null) {
+                    overwritten.add(before);
+                }
             } else {
                 tell(listener -> listener.attributesChanged(after));
             }
         }
         if (!puts.isEmpty() || !deletes.isEmpty()) {
-            tell(listener -> listener.changed(change.at(), puts, deletes));
+            tell(listener -> listener.changed(change.at(), puts, deletes, overwritten));
         }
     }
 
@@ -407,7 +411,7 @@ public final class Manifest implements ManifestView {
     /** The current round. A put of new content takes effect only in the round that it names. */
     @Override
     public long round() {
-        return state.round();
+        return state.appliedRound();
     }
 
     /** Returns true if the round should not end yet, because an expired change is being repeated. Internal: not for applications. */
@@ -448,7 +452,7 @@ public final class Manifest implements ManifestView {
 
     @Override
     public @Nullable FileEntry get(FilePath path) {
-        return state.byPath.get(path);
+        return state.entries.get(path);
     }
 
     @Override
@@ -478,7 +482,7 @@ public final class Manifest implements ManifestView {
     /** Like {@link #get}, but if the result shows a change, then every later read shows all of that change. */
     public @Nullable FileEntry getConsistent(FilePath path) {
         ManifestState from = state;
-        FileEntry entry = from.byPath.get(path);
+        FileEntry entry = from.entries.get(path);
         var unused = from.awaitWritten();
         return entry;
     }

@@ -8,7 +8,6 @@ import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangesProto;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.manifest.proto.ManifestProtocol.OpenProto;
-import io.filereplication.store.RecentPaths;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -36,12 +35,12 @@ final class ManifestState {
 
     final ConcurrentSkipListMap<FilePath, FileEntry> entries;
 
-    /** Makes each change of {@link #entries}. */
-    final RecentPaths<FileEntry> byPath;
-
     final Origins origins;
     private final Map<NodeId, Session> sessions;
     private volatile long round;
+    /** The round at {@link #appliedIndex}. */
+    private volatile long appliedRound;
+
     private volatile @Nullable UUID history;
     private volatile int enabledFormat;
     private volatile long count;
@@ -63,23 +62,23 @@ final class ManifestState {
     /** Creates a state without entries and sessions from the header of a snapshot. */
     ManifestState(long appliedIndex, int enabledFormat, long round, @Nullable UUID history) {
         this.entries = new ConcurrentSkipListMap<>();
-        this.byPath = new RecentPaths<>(entries);
         this.origins = new Origins();
         this.sessions = new ConcurrentHashMap<>();
         this.appliedIndex = appliedIndex;
         this.enabledFormat = enabledFormat;
         this.round = round;
+        this.appliedRound = round;
         this.history = history;
     }
 
     private ManifestState(ManifestState empty, SortedEntries loaded) {
         this.entries = new ConcurrentSkipListMap<>(loaded);
-        this.byPath = new RecentPaths<>(entries);
         this.origins = empty.origins;
         this.sessions = empty.sessions;
         this.appliedIndex = empty.appliedIndex;
         this.enabledFormat = empty.enabledFormat;
         this.round = empty.round;
+        this.appliedRound = empty.round;
         this.history = empty.history;
         this.count = entries.size();
         this.bytes = loaded.bytes();
@@ -232,7 +231,11 @@ final class ManifestState {
         if (before != null && !cursors.isEmpty()) {
             cursors.forEach(cursor -> cursor.overwrites(index, before));
         }
-        byPath.set(edit.path(), after);
+        if (after == null) {
+            entries.remove(edit.path());
+        } else {
+            entries.put(edit.path(), after);
+        }
         count(before, after);
     }
 
@@ -250,6 +253,10 @@ final class ManifestState {
 
     List<Session> sessions() {
         return List.copyOf(sessions.values());
+    }
+
+    long appliedRound() {
+        return appliedRound;
     }
 
     long round() {
@@ -280,6 +287,7 @@ final class ManifestState {
 
     /** Called when {@link #entries} contains everything up to {@code index}. A reader who sees the index also sees the entries. */
     void setAppliedIndex(long index) {
+        appliedRound = round;
         appliedIndex = index;
     }
 

@@ -7,7 +7,7 @@ import static org.apache.ratis.conf.ConfUtils.setTimeDuration;
 
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.Store;
-import io.filereplication.store.TrashLimits;
+import io.filereplication.trash.TrashLimits;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;

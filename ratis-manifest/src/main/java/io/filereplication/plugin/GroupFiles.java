@@ -180,10 +180,9 @@ final class GroupFiles {
         return fetcher.hold(member, files);
     }
 
-    /** Ends {@code round} on a worker, because the writer's queue may be full. The future always completes, even if the log accepts nothing. */
+    /** Never blocks. The future always completes, even if the log accepts nothing. */
     private CompletableFuture<?> endRound(long round) {
-        return CompletableFuture.completedFuture(round)
-                .thenComposeAsync(ended -> raft.writer().endRound(ended).response(), clientScheduler::executeSoon);
+        return raft.writer().endRound(round).response();
     }
 
     /** Call this once a second. See {@link WriteQuorum#check}. */

@@ -15,7 +15,7 @@ import io.filereplication.plugin.FileReplicationConfigKeys.Trash;
 import io.filereplication.pull.PullTimings;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
-import io.filereplication.store.TrashLimits;
+import io.filereplication.trash.TrashLimits;
 import io.filereplication.write.WriterSettings;
 import java.time.Duration;
 import java.util.OptionalLong;

@@ -18,6 +18,7 @@ import io.filereplication.wire.Protocol;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -164,7 +165,7 @@ final class LocalCommit {
                 }
             }
             // Content that is registered already needs holders too: it may have fewer copies than this change requires.
-            need = needOf(change.puts());
+            need = needOf(change.puts()).after(need);
             CompletableFuture<Long> held = need.held();
             if (change.puts().isEmpty()) {
                 held.complete(ChangeDraft.NO_ROUND);
@@ -295,6 +296,7 @@ final class LocalCommit {
         checked.join(); // the condition was true
         for (PendingFile file : files) {
             file.sync(); // this node's copy, which counts for the quorum, is durable
+            file.requireIntact(); // and no program has written into it through a published path
         }
         return need.held().join(); // the rest of the quorum has promised its copies for this round
     }
@@ -380,7 +382,8 @@ final class LocalCommit {
     // 6. The puller publishes the kept files.
 
     private void publish(ChangeResult decision) {
-        become(State.PUBLISHING);
+        Map<FilePath, PendingFile> byPath = new HashMap<>();
+        files.forEach(file -> byPath.put(file.path(), file));
         List<FileEntry> entries = new ArrayList<>();
         List<CompletableFuture<?>> published = new ArrayList<>();
         int ordinal = decision.at().ordinal() + change.deletes().size();
@@ -393,6 +396,10 @@ final class LocalCommit {
                 return;
             }
             entries.add(entry);
+            PendingFile file = byPath.get(put.path());
+            if (file != null) {
+                file.registered(entry);
+            }
             if (!unawaited.contains(put.path())) {
                 published.add(node.puller().awaitPut(entry));
             }
@@ -402,6 +409,7 @@ final class LocalCommit {
                 node.puller().enqueue(entry);
             }
         }
+        become(State.PUBLISHING);
         var unused = CompletableFuture.allOf(published.toArray(CompletableFuture[]::new))
                 .whenComplete((all, failure) -> {
                     if (failure == null) {

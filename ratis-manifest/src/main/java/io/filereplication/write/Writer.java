@@ -335,8 +335,9 @@ public final class Writer implements AutoCloseable {
             return true;
         }
         flush();
-        if (call.change == null && call.endsRound == 0 && call.enablesFormat == 0) {
-            // A barrier must not block its caller, and must not fail only because puts have filled the queue.
+        if (call.change == null && call.enablesFormat == 0) {
+            // A barrier or the end of a round must not block its caller, and must not fail only because puts have
+            // filled the queue.
             return operations < 2L * settings.maxPendingOperations();
         }
         if (manifest.isAnnouncing()) {

@@ -13,7 +13,7 @@ import io.filereplication.pull.PullTimings;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.store.Store;
-import io.filereplication.store.TrashLimits;
+import io.filereplication.trash.TrashLimits;
 import io.filereplication.write.WriterSettings;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;

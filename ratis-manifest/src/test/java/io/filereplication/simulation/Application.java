@@ -84,8 +84,8 @@ final class Application implements FileEvents {
     ManifestListener after(ManifestListener puller) {
         return new ForwardingListener(puller) {
             @Override
-            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-                super.changed(at, puts, deletes);
+            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+                super.changed(at, puts, deletes, overwritten);
                 Puller open = life.puller();
                 if (open != null && !world.variant().hasCallers() && faults.happens(FaultKind.CALLED_BACK)) {
                     faults.felt(FaultKind.CALLED_BACK, node);

@@ -105,14 +105,14 @@ final class ApplyLoop {
     void listen(ManifestListener listener, Puller puller) {
         manifest.addListener(new ForwardingListener(listener) {
             @Override
-            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
+            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
                 if (puts.size() + deletes.size() > 1) {
                     scanEarly(puller);
                 }
                 if (!process.hasEnded()) {
                     int position = log.positionOf(at);
                     countFaults(position);
-                    super.changed(at, puts, deletes);
+                    super.changed(at, puts, deletes, overwritten);
                     heard = position;
                 }
             }

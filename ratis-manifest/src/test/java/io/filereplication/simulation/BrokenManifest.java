@@ -49,8 +49,8 @@ final class BrokenManifest {
     static Variant dropsWhatFindsNoRoom() {
         return listener((puller, node) -> new ForwardingListener(puller) {
             @Override
-            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-                super.changed(at, isFull(node) ? List.of() : puts, deletes);
+            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+                super.changed(at, isFull(node) ? List.of() : puts, deletes, overwritten);
             }
         });
     }
@@ -67,9 +67,9 @@ final class BrokenManifest {
     static Variant tellsOnePathAtATime() {
         return listener((puller, node) -> new ForwardingListener(puller) {
             @Override
-            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-                deletes.forEach(deleted -> super.changed(at, List.of(), List.of(deleted)));
-                puts.forEach(put -> super.changed(at, List.of(put), List.of()));
+            public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+                deletes.forEach(deleted -> super.changed(at, List.of(), List.of(deleted), overwritten));
+                puts.forEach(put -> super.changed(at, List.of(put), List.of(), overwritten));
             }
         });
     }
@@ -115,8 +115,9 @@ final class BrokenManifest {
             public ManifestListener listener(ManifestListener puller, SimulatedNode node) {
                 return new ForwardingListener(puller) {
                     @Override
-                    public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-                        super.changed(at, puts, List.of());
+                    public void changed(
+                            Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+                        super.changed(at, puts, List.of(), overwritten);
                     }
                 };
             }
@@ -158,8 +159,9 @@ final class BrokenManifest {
                 SimulatedProcess process = node.process();
                 return new ForwardingListener(puller) {
                     @Override
-                    public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-                        super.changed(at, puts, deletes);
+                    public void changed(
+                            Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+                        super.changed(at, puts, deletes, overwritten);
                         for (FileEntry removed : deletes) {
                             kernel.at(
                                     LATE_NANOS,

@@ -12,7 +12,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PullerConfig;
-import io.filereplication.store.TrashLimits;
+import io.filereplication.trash.TrashLimits;
 import java.io.IOException;
 import java.nio.channels.ReadableByteChannel;
 import java.time.Duration;
@@ -51,11 +51,6 @@ final class Callers {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     /** A small disk has this much space besides the files that are there. */
     private static final int MAX_FREE_BYTES = 2 * PrefixDigests.CHUNK_BYTES;
-
-    /** If true, a quarter of the seeds have no hard links. */
-    private static final boolean SOME_LACK_LINKS = false;
-    /** If true, the seeds that lack inodes check that the trash gives way to a put. */
-    private static final boolean TRASH_FREES_INODES = false;
 
     /** A put needs fewer inodes, also with a new directory and its digests. */
     private static final int INODES_OF_A_PUT = 4;
@@ -138,7 +133,7 @@ final class Callers {
         this.faults = world.faults();
         this.disturbance = disturbance;
         this.ending = ending;
-        this.hasLinks = faults.below(4) > 0 || !SOME_LACK_LINKS;
+        this.hasLinks = faults.below(4) > 0;
         this.lacksInodes = faults.below(4) == 0;
         int size = 4 + faults.below(3_000);
         contents.add(world.book().newContent(size));
@@ -179,7 +174,7 @@ final class Callers {
                                 : faults.between(0, SECOND)); // rounds end, and the trash fills
             }
         }
-        if (isAtRest && lacksInodes && TRASH_FREES_INODES) {
+        if (isAtRest && lacksInodes) {
             putWithoutInodes(any(world.nodes()));
             isAtRest = ending.settle();
         }
@@ -648,8 +643,7 @@ final class Callers {
                     world.checks()
                             .violated(
                                     calls.node(),
-                                    "a put failed, although only other callers were disturbed"
-                                            + world.promises().causeOfLostDigests(calls.node()) + ": " + e);
+                                    "a put failed, although only other callers were disturbed" + ": " + e);
                 }
                 throw e;
             }
@@ -685,11 +679,7 @@ final class Callers {
                     recovering.add(node);
                     if (isHealthy
                             && !node.unrecorded().contains(path)) { // a file that was written in place is hashed first
-                        world.checks()
-                                .violated(
-                                        node,
-                                        "an intact published file cannot be opened"
-                                                + world.promises().causeOfLostDigests(node) + ": " + e);
+                        world.checks().violated(node, "an intact published file cannot be opened" + ": " + e);
                     }
                 }
             }

@@ -14,7 +14,6 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerStats;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -24,7 +23,6 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -44,7 +42,6 @@ final class Checks {
     private final World world;
     private final Wanted wanted;
     private final List<String> violations = new ArrayList<>();
-    private final Set<KnownFault> knownFaults = EnumSet.noneOf(KnownFault.class);
     private final Set<String> told = new HashSet<>();
     private final Map<SimulatedNode, Seen> seen = new HashMap<>();
     private boolean anythingRotted;
@@ -72,12 +69,7 @@ final class Checks {
         /** The names in {@code kept/} whose last file came from a put or a fetch, and not from a link. */
         final Set<String> copies = new HashSet<>();
 
-        /** The names in {@code kept/} for which a link has failed, because another file had the name. */
-        final Set<String> inTheWay = new HashSet<>();
-
         boolean scannedOnce;
-        /** The number of failed renames when each path last had its own inode. */
-        long failedRenames;
         /** When a snapshot was installed. */
         long installed = -1;
 
@@ -104,20 +96,10 @@ final class Checks {
         return violations;
     }
 
-    Set<KnownFault> knownFaults() {
-        return knownFaults;
-    }
-
     void violated(SimulatedNode node, String what) {
         String line = String.format("%s at %.6f s: %s", node, world.kernel().now() / 1e9, what);
         world.kernel().trace().comment("VIOLATION " + line);
-        KnownFault known = wanted.isFoundIn(line) ? null : KnownFault.of(what).orElse(null);
-        if (known != null) {
-            knownFaults.add(known);
-            if (known.endsSeed()) {
-                world.kernel().endAll();
-            }
-        } else if (violations.size() < MAX_VIOLATIONS && told.add(node + what)) {
+        if (violations.size() < MAX_VIOLATIONS && told.add(node + what)) {
             violations.add(line);
             if (wanted.isFoundIn(line)) {
                 world.kernel().endAll();
@@ -140,29 +122,23 @@ final class Checks {
 
     /** A put of {@code origin} was registered in the round of its promises. If puts wait for a majority, it has the bytes. */
     void registered(Life origin, FilePath path, Sha256 sha256, long round) {
-        byte[] content = world.book().contentOf(sha256);
         List<NodeId> holders = new ArrayList<>();
         for (SimulatedNode node : world.nodes()) {
-            // The origin has kept its own bytes, so the application's file at the path does not matter there.
-            boolean isOverwritten = node.wasOverwritten(path, round);
-            if (isOverwritten ? node != origin.node() || node.hasIntact(path, sha256) : node.hasBytes(path, sha256)) {
+            // A holder keeps its own name, so the application's file at the path does not matter, unless the disk has
+            // no links.
+            boolean isHolder = node.wasOverwritten(path, round)
+                    ? node.hasIntact(path, sha256)
+                            || (node != origin.node() && (!node.hasLinks() || node.wasDamaged(path)))
+                    : node.hasBytes(path, sha256);
+            if (isHolder) {
                 holders.add(node.id());
             }
         }
-        Predicate<List<NodeId>> suffice =
-                some -> origin.voters(round, round).stream().anyMatch(voters -> isQuorum(some, voters, world.copies()));
-        if (suffice.test(holders)) {
-            return;
+        if (origin.voters(round, round).stream().noneMatch(voters -> isQuorum(holders, voters, world.copies()))) {
+            violated(
+                    origin.node(),
+                    path + " with " + sha256 + " is registered, and too few members have it: " + holders);
         }
-        List<NodeId> withOrigin = Stream.concat(holders.stream(), Stream.of(origin.id()))
-                .distinct()
-                .toList();
-        violated(
-                origin.node(),
-                origin.node().hadPublished(path, content, round) && suffice.test(withOrigin)
-                        ? path
-                                + " is registered, and its origin lacks the bytes that an equal put had published before the application replaced them"
-                        : path + " with " + sha256 + " is registered, and too few members have it: " + holders);
     }
 
     /** {@code copies} is 0 for a majority. */
@@ -337,7 +313,9 @@ final class Checks {
         }
         Puller puller = life.puller();
         boolean isChanging = (puller != null && puller.isChanging(path)) || isGivenUp(node, switching);
-        if (!isChanging && seen(node).registered.getOrDefault(path, Long.MAX_VALUE) < switching.since()) {
+        if (!isChanging
+                && node.hasLinks()
+                && seen(node).registered.getOrDefault(path, Long.MAX_VALUE) < switching.since()) {
             violated(node, path + " was emptied although it is registered all the time");
         }
         if (!was.isEmpty() && !life.apply().isOpen()) {
@@ -359,13 +337,10 @@ final class Checks {
         for (FilePath path : seen(node).names.keySet()) {
             FilePath other = paths.put(node.disk().inode(path), path);
             if (other != null) {
-                boolean hasFailed = node.failedRenames() > seen(node).failedRenames;
-                violated(
-                        node, other + " and " + path + " share an inode" + (hasFailed ? " after a failed rename" : ""));
+                violated(node, other + " and " + path + " share an inode");
                 return;
             }
         }
-        seen(node).failedRenames = node.failedRenames();
     }
 
     // Kept files.
@@ -397,11 +372,6 @@ final class Checks {
         }
     }
 
-    /** A file is about to be linked to a name in {@code kept/} that exists. */
-    void linksOver(SimulatedNode node, String name) {
-        seen(node).inTheWay.add(name);
-    }
-
     /** A put or a fetch has brought a file into {@code kept/}. */
     void copied(SimulatedNode node, String name) {
         seen(node).copies.add(name);
@@ -414,7 +384,6 @@ final class Checks {
             violated(node, "a file that somebody else wrote was deleted: " + name);
             return;
         }
-        boolean wasInTheWay = seen(node).inTheWay.remove(name);
         Sha256 digest = world.book().digestOfKnown(bytes);
         Life life = node.life();
         boolean isGood = digest != null && name.startsWith(digest.hex()) && !node.misreads();
@@ -438,10 +407,7 @@ final class Checks {
         }
         long promised = seen(node).promised.getOrDefault(name, -1L);
         if (promised >= life.manifest().round() && !wasTakenAwayInSwitch(life, name, digest)) {
-            violated(
-                    node,
-                    "a kept file was deleted in round " + promised + ", in which it was promised"
-                            + (wasInTheWay ? ", to make room for a link" : ""));
+            violated(node, "a kept file was deleted in round " + promised + ", in which it was promised");
         }
     }
 

@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -193,6 +194,16 @@ class ForwardingFiles implements LocalFiles {
     @Override
     public List<Removal> remove(List<FilePath> paths) throws StorageException, InterruptedException {
         return files.remove(paths);
+    }
+
+    @Override
+    public void compared(List<FileEntry> gone, List<FileEntry> arrived) {
+        files.compared(gone, arrived);
+    }
+
+    @Override
+    public void watchKept(BiConsumer<FilePath, Boolean> watcher) {
+        files.watchKept(watcher);
     }
 
     @Override

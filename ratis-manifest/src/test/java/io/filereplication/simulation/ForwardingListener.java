@@ -15,7 +15,12 @@ class ForwardingListener implements ManifestListener {
 
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-        listener.changed(at, puts, deletes);
+        changed(at, puts, deletes, List.of());
+    }
+
+    @Override
+    public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+        listener.changed(at, puts, deletes, overwritten);
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -66,6 +67,16 @@ class ForwardingPending implements PendingFile {
     @Override
     public void sync() throws StorageException {
         file.sync();
+    }
+
+    @Override
+    public void requireIntact() throws StorageException {
+        file.requireIntact();
+    }
+
+    @Override
+    public void registered(FileEntry entry) {
+        file.registered(entry);
     }
 
     @Override

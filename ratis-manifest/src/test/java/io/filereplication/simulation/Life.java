@@ -337,8 +337,7 @@ final class Life {
     }
 
     private CompletableFuture<?> endRound(long round) {
-        return CompletableFuture.completedFuture(round)
-                .thenComposeAsync(ended -> writer.endRound(ended).response(), client::executeSoon);
+        return writer.endRound(round).response();
     }
 
     private Puller makePuller(

@@ -14,7 +14,7 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
-import io.filereplication.store.TrashLimits;
+import io.filereplication.trash.TrashLimits;
 import java.nio.channels.ReadableByteChannel;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -58,8 +58,6 @@ final class Promises {
     private final Map<String, Long> endedAt = new HashMap<>();
     /** The step at which a put or a fetch has brought a file into {@code kept/}, by the node and the name. */
     private final Map<String, Long> keptAt = new HashMap<>();
-    /** The nodes on which an interrupt has hit the digests of a content, and these contents. */
-    private final Set<String> interruptedDigests = new HashSet<>();
 
     private final Map<Life, Long> earlyFiles = new HashMap<>();
     /** Up to this step, a trash or a disk was too small, or a journal was lost. */
@@ -284,18 +282,6 @@ final class Promises {
         keptAt.put(node.id() + name, kernel.steps());
     }
 
-    /** An interrupt has aborted a read or a write of the digests with this name. */
-    void digestsInterrupted(SimulatedNode node, String name) {
-        interruptedDigests.add(node.id() + name);
-    }
-
-    /** Returns the cause for a violation if an interrupt may have removed the digests of a content on this node. */
-    String causeOfLostDigests(SimulatedNode node) {
-        boolean isInterrupt = interruptedDigests.stream()
-                .anyMatch(name -> name.startsWith(node.id().value()));
-        return isInterrupt ? " after an interrupted put of equal bytes" : "";
-    }
-
     void snapshotInstalled() {
         installedAt = kernel.steps();
     }
@@ -427,6 +413,7 @@ final class Promises {
     void requireNoLeak(Life life) {
         MemoryDisk disk = life.node().disk();
         try {
+            life.files().collect(); // as each scan does
             Disk.Space space = disk.space();
             long reserve = Math.min(1L << 30, space.totalBytes() / SpaceReservations.RESERVE_PART);
             if (!life.files().hasSpace(space.freeBytes() - reserve) && space.equals(disk.space())) {

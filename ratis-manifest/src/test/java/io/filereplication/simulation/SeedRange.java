@@ -1,9 +1,7 @@
 package io.filereplication.simulation;
 
 import java.util.ArrayList;
-import java.util.EnumMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
@@ -19,17 +17,10 @@ final class SeedRange {
      *
      * @param reports one for each of the first seeds that violated something, with how to repeat it
      */
-    record Result(
-            long seeds,
-            long violatingSeeds,
-            FaultTable table,
-            Map<KnownFault, Integer> knownFaults,
-            List<String> reports) {
+    record Result(long seeds, long violatingSeeds, FaultTable table, List<String> reports) {
         /** The one line that says it all. */
         String summary() {
-            return String.format(
-                    "%,d seeds, %,d faults, %,d violations; seeds with known faults: %s",
-                    seeds, table.total(), violatingSeeds, knownFaults);
+            return String.format("%,d seeds, %,d faults, %,d violations", seeds, table.total(), violatingSeeds);
         }
     }
 
@@ -38,7 +29,6 @@ final class SeedRange {
     private final Supplier<Variant> variants;
     private final AtomicLong next;
     private final FaultTable table = new FaultTable();
-    private final Map<KnownFault, Integer> knownFaults = new EnumMap<>(KnownFault.class);
     private final List<String> reports = new ArrayList<>();
     private long ran;
     private long violating;
@@ -75,7 +65,7 @@ final class SeedRange {
             Thread.currentThread().interrupt();
             throw new AssertionError("Interrupted", e);
         }
-        return new Result(ran, violating, table, knownFaults, reports);
+        return new Result(ran, violating, table, reports);
     }
 
     /** The same until the first seed that violates something in the words of {@code complaint}; others do not count. */
@@ -99,8 +89,7 @@ final class SeedRange {
         try {
             return Simulation.run(seed, variants.get(), pool, Trace.silent(), wanted);
         } catch (RuntimeException | Error e) {
-            return new Simulation.Outcome(
-                    seed, 0, 0, 0, 0, new FaultTable(), Set.of(), Set.of(), List.of(String.valueOf(e)));
+            return new Simulation.Outcome(seed, 0, 0, 0, 0, new FaultTable(), Set.of(), List.of(String.valueOf(e)));
         }
     }
 
@@ -112,7 +101,6 @@ final class SeedRange {
         ran++;
         observer.accept(outcome);
         table.add(outcome.faults());
-        outcome.knownFaults().forEach(fault -> knownFaults.merge(fault, 1, Integer::sum));
         boolean counts = outcome.violations().stream().anyMatch(violation -> !wanted.isNot(violation));
         if (counts) {
             violating++;

@@ -109,9 +109,6 @@ final class SimulatedDisk implements Disk {
     private void failIfInterrupted(String name) throws StorageException {
         if (Thread.currentThread().isInterrupted()) {
             faults.felt(FaultKind.INTERRUPTED, node);
-            if (name.startsWith(OWN + "/digests/")) {
-                node.world().promises().digestsInterrupted(node, name);
-            }
             throw new StorageException(StorageException.Kind.INTERRUPTED, "Interrupted: " + name);
         }
     }
@@ -198,10 +195,7 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public void link(String name, String other) throws StorageException {
-        change("link", name + " " + other, () -> {
-            if (other.startsWith(KEPT) && disk.stat(other) != null) {
-                node.world().checks().linksOver(node, other.substring(KEPT.length()));
-            }
+        giveName("link", name, other, () -> {
             if (node.world().variant().makesRoomFirst() && !name.startsWith(OWN)) {
                 disk.rename(name, other);
                 nameChanged(name);
@@ -212,6 +206,24 @@ final class SimulatedDisk implements Disk {
                 node.world().checks().linked(node, name, other.substring(KEPT.length()));
             }
         });
+    }
+
+    private void giveName(String what, String name, String other, Change change) throws StorageException {
+        boolean[] done = {false};
+        try {
+            change(what, name + " " + other, () -> {
+                change.run();
+                nameChanged(other);
+                done[0] = true;
+            });
+        } catch (StorageException e) {
+            if (done[0] && !other.startsWith(OWN)) {
+                // The store may find out that it was done. If the disk fails once more, nobody can know whose the file
+                // is.
+                node.unrecorded().add(FilePath.of(other));
+            }
+            throw e;
+        }
     }
 
     @Override
@@ -234,35 +246,21 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public void rename(String name, String other) throws StorageException {
-        boolean[] done = {false};
-        try {
-            change("rename", name + " " + other, () -> {
-                if (node.world().variant().failsRename(other)) {
-                    faults.felt(FaultKind.STORAGE_ERROR, node);
-                    throw new StorageException("Injected: rename " + name);
-                }
-                byte[] trashed = other.startsWith(OWN + "/trash/") ? disk.bytes(name) : null;
-                disk.rename(name, other);
-                if (name.startsWith(PARTIAL) && other.startsWith(KEPT)) {
-                    node.world().checks().copied(node, other.substring(KEPT.length()));
-                }
-                if (trashed != null) {
-                    node.world().checks().keptFileDeleted(node, name.substring(KEPT.length()), trashed);
-                }
-                nameChanged(name);
-                nameChanged(other);
-                done[0] = true;
-            });
-        } catch (StorageException e) {
-            if (!done[0] && !other.startsWith(OWN)) {
-                node.renameFailed();
-            } else if (!other.startsWith(OWN)) {
-                // The store may find out that it was done. If the disk fails once more, nobody can know whose the file
-                // is.
-                node.unrecorded().add(FilePath.of(other));
+        giveName("rename", name, other, () -> {
+            if (node.world().variant().failsRename(other)) {
+                faults.felt(FaultKind.STORAGE_ERROR, node);
+                throw new StorageException("Injected: rename " + name);
             }
-            throw e;
-        }
+            byte[] trashed = other.startsWith(OWN + "/trash/") ? disk.bytes(name) : null;
+            disk.rename(name, other);
+            if (name.startsWith(PARTIAL) && other.startsWith(KEPT)) {
+                node.world().checks().copied(node, other.substring(KEPT.length()));
+            }
+            if (trashed != null) {
+                node.world().checks().keptFileDeleted(node, name.substring(KEPT.length()), trashed);
+            }
+            nameChanged(name);
+        });
     }
 
     @Override

@@ -50,7 +50,6 @@ final class SimulatedNode {
     private boolean picky;
     private long maxFreeBytes = Long.MAX_VALUE;
     private long storageFaults;
-    private long failedRenames;
     private boolean wasFull;
     private long losesUntil;
     private boolean closing;
@@ -606,15 +605,6 @@ final class SimulatedNode {
         return storageFaults;
     }
 
-    /** The disk has failed to give a file its path. */
-    void renameFailed() {
-        failedRenames++;
-    }
-
-    long failedRenames() {
-        return failedRenames;
-    }
-
     /** Files that were registered where they lay, by their content. */
     Set<Sha256> inPlace() {
         return inPlace;
@@ -648,12 +638,6 @@ final class SimulatedNode {
     /** True if the application has replaced the file of the path since {@code round}. */
     boolean wasOverwritten(FilePath path, long round) {
         return overwritten.stream().anyMatch(old -> old.path().equals(path) && old.round() >= round);
-    }
-
-    /** True if the replaced file had this content. */
-    boolean hadPublished(FilePath path, byte[] content, long round) {
-        return overwritten.stream()
-                .anyMatch(old -> old.path().equals(path) && old.round() >= round && old.bytes() == content);
     }
 
     /** A file of this node was registered. If the application had placed it, it is a file like others from now on. */

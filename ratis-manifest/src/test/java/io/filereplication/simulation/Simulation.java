@@ -30,7 +30,6 @@ final class Simulation {
             long handovers,
             long virtualNanos,
             FaultTable faults,
-            Set<KnownFault> knownFaults,
             Set<Method> returned,
             List<String> violations) {}
 
@@ -78,7 +77,6 @@ final class Simulation {
                 kernel.handovers(),
                 kernel.now(),
                 world.faults().table(),
-                world.checks().knownFaults(),
                 world.returned(),
                 world.violations());
     }

@@ -8,8 +8,7 @@ import java.util.Arrays;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.Set;
-import java.util.zip.CRC32C;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -75,12 +74,7 @@ public final class DigestStore {
                 return null;
             }
             ByteBuffer file = ByteBuffer.allocate(Math.toIntExact(length));
-            while (file.hasRemaining()) {
-                if (in.read(file, file.position()) < 0) {
-                    return null;
-                }
-            }
-            return parse(file.array(), sha256, sizeBytes);
+            return Records.fill(in, file, 0) ? parse(file.array(), sha256, sizeBytes) : null;
         }
     }
 
@@ -90,7 +84,7 @@ public final class DigestStore {
         boolean intact = file.getLong() == MAGIC
                 && file.getInt() == VERSION
                 && file.getLong() == sizeBytes
-                && file.getInt(end) == crc(bytes, end);
+                && file.getInt(end) == Records.crc(file.slice(0, end));
         if (!intact) {
             return null;
         }
@@ -134,20 +128,18 @@ public final class DigestStore {
             return;
         }
         if (isStored(digests)) {
-            return; // readers of another path with this content must not find the file truncated
+            return;
         }
         byte[] bytes = digests.toBytes();
         ByteBuffer file = ByteBuffer.allocate(HEADER_BYTES + bytes.length + Integer.BYTES);
         file.putLong(MAGIC).putInt(VERSION).putLong(digests.sizeBytes()).put(bytes);
-        file.putInt(crc(file.array(), file.position())).flip();
+        file.putInt(Records.crc(file.slice(0, file.position()))).flip();
         forget(digests.whole());
         String name = nameOf(digests.whole());
         try (Disk.Writer out = disk.write(name)) {
-            out.truncate(0);
+            // Equal files share this one. Writing the same bytes in place cannot damage it, even if the write fails.
             out.write(file, 0);
-        } catch (StorageException e) {
-            disk.deleteAfter(e, name);
-            throw e;
+            out.truncate(file.capacity());
         }
     }
 
@@ -167,18 +159,12 @@ public final class DigestStore {
         }
     }
 
-    /** Deletes all digest files that are not in {@code names}, a set of hexadecimal SHA-256 digests. */
-    public void retainOnly(Set<String> names) throws StorageException {
+    /** Deletes the digests of each content that {@code isWanted} rejects. */
+    public void retainOnly(Predicate<Sha256> isWanted) throws StorageException {
         for (String name : disk.list(Names.DIGESTS)) {
-            if (!names.contains(name) && Names.isOwn(Names.DIGESTS, name)) {
-                disk.delete(Names.DIGESTS + "/" + name);
+            if (Names.isOwn(Names.DIGESTS, name) && !isWanted.test(Sha256.parse(name))) {
+                drop(Sha256.parse(name), Long.MAX_VALUE);
             }
         }
-    }
-
-    private static int crc(byte[] bytes, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, 0, length);
-        return (int) crc.getValue();
     }
 }

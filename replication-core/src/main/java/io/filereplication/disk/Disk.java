@@ -91,6 +91,15 @@ public interface Disk extends AutoCloseable {
     /** Returns true if the file has more than one hard link. */
     boolean hasSecondName(String name) throws StorageException;
 
+    /** Returns true if deleting this name frees the space of its file. False if that is unknown. */
+    default boolean isLastName(String name) {
+        try {
+            return !hasSecondName(name);
+        } catch (StorageException e) {
+            return false;
+        }
+    }
+
     /**
      * Returns the names in a directory without their path, in no order. Empty if the directory does not exist.
      *

@@ -552,6 +552,9 @@ public final class LocalDisk implements Disk {
 
     @Override
     public void link(String name, String other) throws StorageException {
+        if (isPublic(other)) {
+            grant(place(name));
+        }
         try {
             giveName(other, () -> Files.createLink(place(other), place(name)));
         } catch (NoSuchFileException | FileAlreadyExistsException e) {
@@ -594,7 +597,7 @@ public final class LocalDisk implements Disk {
                             + (made ? "the files of a view must be on this node" : "create this directory first"),
                     e);
         } catch (IOException e) {
-            if (isFull(target, e)) {
+            if (isFull(1, e)) {
                 throw new StorageException(
                         StorageException.Kind.NO_ROOM, "Cannot create " + target + ", because its disk is full", e);
             }
@@ -625,12 +628,12 @@ public final class LocalDisk implements Disk {
      * Only the exception's message reveals exhausted inodes and quotas. The message depends on the locale, so the free space is checked
      * too.
      */
-    private static boolean isFull(Path target, IOException failure) {
+    private boolean isFull(long bytesNeeded, IOException failure) {
         String reason = reason(failure);
         try {
             return reason.contains("No space left")
                     || reason.contains("quota exceeded")
-                    || Files.getFileStore(target.getParent()).getUsableSpace() == 0;
+                    || store.getUsableSpace() < bytesNeeded;
         } catch (IOException e) {
             failure.addSuppressed(e);
             return false;
@@ -720,17 +723,9 @@ public final class LocalDisk implements Disk {
         if (cause instanceof ClosedByInterruptException) {
             return new StorageException(StorageException.Kind.INTERRUPTED, "Cannot " + what + ": interrupted", cause);
         }
-        // Java reports a full disk only in the exception's message, so check the free space.
-        if (bytesNeeded > 0) {
-            try {
-                if (store.getUsableSpace() < bytesNeeded + FULL_MARGIN_BYTES) {
-                    return new StorageException(StorageException.Kind.NO_ROOM, message, cause);
-                }
-            } catch (IOException e) {
-                cause.addSuppressed(e);
-            }
-        }
-        return new StorageException(message, cause);
+        return bytesNeeded > 0 && isFull(bytesNeeded + FULL_MARGIN_BYTES, cause)
+                ? new StorageException(StorageException.Kind.NO_ROOM, message, cause)
+                : new StorageException(message, cause);
     }
 
     private static String reason(IOException cause) {

@@ -46,7 +46,7 @@ public final class PartialFiles {
         Disk.Writer out = null;
         Open opened = null;
         try {
-            out = writeback.write(Names.inPartial(name));
+            out = space.create(() -> writeback.write(Names.inPartial(name)));
             if (out.length() > entry.sizeBytes()) {
                 out.truncate(0);
             }

@@ -1,6 +1,7 @@
 package io.filereplication.disk;
 
 import io.filereplication.StorageException;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -18,6 +19,7 @@ public final class SpaceReservations {
     static final long SMALL_BYTES = 256 << 10;
 
     private final Disk disk;
+    private final AtomicLong credits = new AtomicLong();
     private long outstanding;
     /** Reserved bytes in the pool that no file uses yet. Part of {@link #outstanding}. */
     private long pooled;
@@ -26,11 +28,39 @@ public final class SpaceReservations {
         this.disk = disk;
     }
 
+    /** An operation that fails with {@link StorageException.Kind#NO_ROOM} if the disk lacks bytes or inodes. */
+    @FunctionalInterface
+    public interface Attempt<T> {
+        T run() throws StorageException;
+    }
+
+    /** Deletes other files to make space. */
+    public interface Reclaimer {
+        /** Runs an attempt that needs {@code bytes}, and repeats it after freeing space. */
+        <T> T withSpace(long bytes, Attempt<T> attempt) throws StorageException;
+    }
+
     /** Reserves {@code bytes}. Throws {@link StorageException.Kind#NO_ROOM} if too little space would stay free. */
     public Reservation reserve(long bytes) throws StorageException {
-        Reservation reservation = new Reservation();
-        reservation.grow(bytes);
+        return reserve(bytes, null);
+    }
+
+    /** Like {@link #reserve(long)}. If the file grows beyond {@code bytes}, {@code reclaimer} makes space for it. */
+    public Reservation reserve(long bytes, @Nullable Reclaimer reclaimer) throws StorageException {
+        return new Reservation(reclaimer).grow(bytes);
+    }
+
+    /** Admits a file for which {@code reclaimer} will make space as its bytes arrive. */
+    public Reservation onCredit(long bytes, Reclaimer reclaimer) {
+        Reservation reservation = new Reservation(reclaimer);
+        reservation.credit = bytes;
+        credits.addAndGet(bytes);
         return reservation;
+    }
+
+    /** The bytes that were admitted {@link #onCredit} and have not arrived yet. */
+    public long credits() {
+        return credits.get();
     }
 
     /** Number of bytes that must be freed before {@code bytes} can be reserved. */
@@ -46,17 +76,14 @@ public final class SpaceReservations {
     }
 
     private void take(long bytes) throws StorageException {
-        if (bytes > SMALL_BYTES) {
-            if (!tryReserve(bytes)) {
-                drainPool();
-                reserveOrThrow(bytes);
-            }
-        } else if (!takeFromPool(bytes)) {
-            if (tryReserve(STEP_BYTES)) {
-                pool(STEP_BYTES - bytes);
-            } else {
-                reserveOrThrow(bytes);
-            }
+        if (bytes <= SMALL_BYTES && takeFromPool(bytes)) {
+            return;
+        }
+        if (bytes <= SMALL_BYTES && tryReserve(STEP_BYTES)) {
+            pool(STEP_BYTES - bytes);
+        } else if (!tryReserve(bytes)) {
+            drainPool();
+            reserveOrThrow(bytes);
         }
     }
 
@@ -108,22 +135,45 @@ public final class SpaceReservations {
 
     /** Reserved space for one file. Used by one thread. */
     public final class Reservation implements AutoCloseable {
+        private final @Nullable Reclaimer reclaimer;
         private long left;
+        private long credit;
 
-        private void grow(long bytes) throws StorageException {
+        private Reservation(@Nullable Reclaimer reclaimer) {
+            this.reclaimer = reclaimer;
+        }
+
+        private Reservation grow(long bytes) throws StorageException {
             if (bytes > 0) {
                 take(bytes);
                 left += bytes;
             }
+            return this;
+        }
+
+        /** Creates the file, which takes an inode. Java cannot count the free inodes, so only a failure shows that none is left. */
+        public Disk.Writer create(Attempt<Disk.Writer> creation) throws StorageException {
+            return reclaimer == null ? creation.run() : reclaimer.withSpace(0, creation);
         }
 
         /** Call this before {@code bytes} are written. */
         public void use(long bytes) throws StorageException {
-            if (bytes > left) {
-                grow(Math.max(bytes - left, STEP_BYTES));
+            long needed = bytes - left;
+            if (needed > 0 && reclaimer == null) {
+                grow(Math.max(needed, STEP_BYTES));
+            } else if (needed > 0 && credit == 0 && needed <= STEP_BYTES && tryReserve(STEP_BYTES)) {
+                left += STEP_BYTES;
+            } else if (needed > 0 && reclaimer != null) {
+                reclaimer.withSpace(needed, () -> grow(needed));
+                repay(Math.min(credit, needed));
             }
             left -= bytes;
             give(bytes);
+        }
+
+        private void repay(long bytes) {
+            credit -= bytes;
+            credits.addAndGet(-bytes);
         }
 
         /** Grows the reservation until its unused space is at least {@code bytes}. */
@@ -133,7 +183,7 @@ public final class SpaceReservations {
 
         /** Moves up to {@code bytes} of the unused space to a new reservation. */
         public Reservation split(long bytes) {
-            Reservation part = new Reservation();
+            Reservation part = new Reservation(reclaimer);
             part.left = Math.min(left, bytes);
             left -= part.left;
             return part;
@@ -142,6 +192,7 @@ public final class SpaceReservations {
         /** Releases the unused space. Idempotent. */
         @Override
         public void close() {
+            repay(credit);
             give(left);
             left = 0;
         }

@@ -21,6 +21,7 @@ import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
@@ -28,6 +29,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -87,6 +89,11 @@ public final class WriteQuorum {
     private final Map<NodeId, Member> members = new HashMap<>();
     /** The needs that have not ended, the oldest first. */
     private final Set<Need> open = new LinkedHashSet<>();
+    /**
+     * The {@linkplain HoldRequest#key keys} of the requests that a member may have finished without a response. It answers the next equal request
+     * with that hash, once, because a request does not name its put.
+     */
+    private final Set<Integer> unfinished = new LinkedHashSet<>();
     /** See {@link #check}. */
     private Map<NodeId, String> blocked = Map.of();
     /** The first offer is being sent. */
@@ -147,6 +154,8 @@ public final class WriteQuorum {
         private int missing;
 
         private Batch batch = new Batch();
+        /** The last attempt of the same change, until the requests begin. */
+        private @Nullable Need earlier;
 
         /**
          * Creates a need without files.
@@ -167,6 +176,12 @@ public final class WriteQuorum {
         /** Adds a file. {@code isHere} is true if this node holds the file, and will keep it. */
         public void add(FileToHold file, boolean isHere) {
             files.add(new Wanted(this, file, isHere));
+        }
+
+        /** Makes this the next attempt of a change that has expired. Its holders only renew their promises, because another hash could outlast each round. */
+        public Need after(@Nullable Need expired) {
+            earlier = expired;
+            return this;
         }
 
         public boolean isBulk() {
@@ -199,6 +214,8 @@ public final class WriteQuorum {
 
         final List<HoldRequest> requests = new ArrayList<>();
         final Set<NodeId> holders = new HashSet<>();
+        /** The members that have hashed the file for an earlier attempt of this change. */
+        Set<NodeId> verified = Set.of();
 
         /** The number of holders besides this node. Known when the requests begin. */
         int needed;
@@ -236,11 +253,24 @@ public final class WriteQuorum {
         boolean isReplaced;
         /** True if the member will never hold the file. */
         boolean isRejected;
+        /** True if the member may answer the first request with a hash that it has made for an earlier put. */
+        boolean mayBeStale;
 
         HoldRequest(Wanted wanted, Member member, long now) {
             this.wanted = wanted;
             this.member = member;
             this.progressNanos = now;
+        }
+
+        int key() {
+            return Objects.hash(member.id, wanted.file.path(), wanted.file.sha256());
+        }
+
+        FileToHold file() {
+            FileToHold file = wanted.file;
+            return wanted.verified.contains(member.id)
+                    ? new FileToHold(file.path(), file.sha256(), file.sizeBytes(), file.attributes(), true)
+                    : file;
         }
 
         /** Returns true if the member's progress on other files counts for this one. */
@@ -343,7 +373,9 @@ public final class WriteQuorum {
                 need.begunNanos = scheduler.nanoTime();
                 var unused = need.held.whenComplete((held, failure) -> forget(need));
                 need.batch = batch;
+                Map<FileToHold, Set<NodeId>> verified = takeVerified(need);
                 for (Wanted wanted : need.files) {
+                    wanted.verified = verified.isEmpty() ? Set.of() : verified.getOrDefault(wanted.file, Set.of());
                     wanted.needed = need.copies - here(wanted, voters);
                     if (!wanted.isOver()) {
                         need.missing++;
@@ -361,6 +393,17 @@ public final class WriteQuorum {
         var unused = CompletableFuture.allOf(needs.stream().map(Need::held).toArray(CompletableFuture[]::new))
                 .whenComplete((all, failure) -> batch.answered.complete(null));
         return batch.answered;
+    }
+
+    private static Map<FileToHold, Set<NodeId>> takeVerified(Need need) {
+        Map<FileToHold, Set<NodeId>> verified = new HashMap<>();
+        for (Wanted wanted : need.earlier == null ? List.<Wanted>of() : need.earlier.files) {
+            Set<NodeId> members = new HashSet<>(wanted.holders);
+            members.addAll(wanted.verified);
+            verified.put(wanted.file, members);
+        }
+        need.earlier = null;
+        return verified;
     }
 
     private synchronized void forget(Need need) {
@@ -446,6 +489,7 @@ public final class WriteQuorum {
     private void requestHold(Wanted wanted, NodeId id) {
         Member member = members.computeIfAbsent(id, unknown -> new Member(unknown, scheduler.nanoTime()));
         HoldRequest request = new HoldRequest(wanted, member, scheduler.nanoTime());
+        request.mayBeStale = !unfinished.isEmpty() && !request.file().mayTrust() && unfinished.contains(request.key());
         wanted.requests.add(request);
         if (health.condition(id) != PeerHealth.Condition.UNREACHABLE) {
             wanted.need.batch.silent.add(id);
@@ -531,8 +575,7 @@ public final class WriteQuorum {
         try {
             if (!requests.isEmpty()) {
                 List<HoldAnswer> responses = peers.hold(
-                        member.id,
-                        requests.stream().map(request -> request.wanted.file).toList());
+                        member.id, requests.stream().map(HoldRequest::file).toList());
                 keepsUp = isFull(requests);
                 for (int i = 0; i < requests.size(); i++) {
                     keepsUp &= responses.get(i).state() == HoldAnswer.State.HELD
@@ -605,12 +648,17 @@ public final class WriteQuorum {
                 case HELD -> {
                     request.member.progressNanos = scheduler.nanoTime();
                     request.member.receivedNanos = request.member.progressNanos;
-                    if (response.round() < wanted.need.round) {
+                    if (request.mayBeStale) {
+                        again(request, BACKOFF, "it has hashed the file for an earlier put");
+                    } else if (response.round() < wanted.need.round) {
                         // This promise may have expired already.
                         again(request, BACKOFF, "its log is behind");
                     } else {
                         boolean wasOver = wanted.isOver();
                         wanted.holders.add(request.member.id);
+                        if (request.pause.toNanos() > 0) {
+                            unfinished.remove(request.key());
+                        }
                         isDone = !wasOver && wanted.isOver() && --wanted.need.missing == 0;
                     }
                 }
@@ -649,6 +697,7 @@ public final class WriteQuorum {
                     replace(request);
                 }
             }
+            request.mayBeStale = false;
             if (scheduler.nanoTime() - request.progressNanos >= SLOW.toNanos()) {
                 replace(request);
             }
@@ -680,6 +729,9 @@ public final class WriteQuorum {
 
     private void again(HoldRequest request, Backoff backoff, String why) {
         request.isPending = false;
+        if (unfinished.add(request.key()) && unfinished.size() > MANY) {
+            unfinished.remove(unfinished.iterator().next());
+        }
         request.wanted.need.reasons.put(request.member.id, why);
         request.pause = backoff.after(request.pause);
         scheduler.schedule(request.pause, () -> {

@@ -2,7 +2,10 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
+import io.filereplication.NodeId;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -19,6 +22,9 @@ final class Hold {
     final FileEntry entry;
     /** The bytes of older copies that the worker has hashed. They count as progress. */
     final AtomicLong hashedBytes = new AtomicLong();
+
+    /** The members that have requested the file before the hold ended, and have not got its result. Its hash counts for nobody else. */
+    final Set<NodeId> requesters = new HashSet<>();
 
     long requestedNanos;
     boolean isRunning;

@@ -45,16 +45,15 @@ final class HoldRequests {
     /** A response waits this long for its batches, or for the end of an upload, which spares the polls on a fast link. */
     private static final Duration MAX_WAIT = Duration.ofMillis(500);
 
-    /** The hash for a put that is never registered serves other puts of the same file for this long. */
-    private static final Duration VERIFIED_TIMEOUT = Duration.ofHours(1);
+    /** A finished hold waits this long for the next request of its put. A requester of 0.4.0 or older cannot tell it from the hash of an earlier put. */
+    private static final Duration VERIFIED_TIMEOUT = Duration.ofMinutes(5);
 
     private final PullParts parts;
     private final Owner owner;
     private final Pulls pulls;
     /**
-     * The last hold in the background for each content, the oldest first, until its registration. Only the owner uses this map. A requester
-     * repeats all requests after the end of a round, and a hash for each request could take longer than a round. And a file that fails between two
-     * requests would always seem to wait for its first turn.
+     * The last hold in the background for each content, the oldest first, until its registration. Only the owner uses this map. A hold may end
+     * between two requests. Without it, its hash would be lost, and a file that fails would always seem to wait for its first turn.
      */
     private final Map<Content, Hold> recent = new LinkedHashMap<>();
 
@@ -95,6 +94,12 @@ final class HoldRequests {
                     UNREGISTERED,
                     UNREGISTERED);
             this.file = file;
+        }
+
+        void await(Hold running, long nowNanos) {
+            hold = running;
+            running.requestedNanos = nowNanos;
+            running.requesters.add(entry.originNodeId());
         }
 
         boolean isOpen() {
@@ -169,11 +174,11 @@ final class HoldRequests {
             }
             Hold.Outcome outcome = hold.outcome();
             if (outcome == null) {
-                hold.requestedNanos = now;
-                item.hold = hold;
+                item.await(hold, now);
             } else if (outcome.verdict() != Verdict.KEPT) {
                 item.failed = outcome.verdict() == null ? null : hold;
-            } else if (now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
+            } else if (hold.requesters.remove(item.entry.originNodeId())
+                    && now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
                 verified.add(item);
             }
         }
@@ -210,11 +215,10 @@ final class HoldRequests {
         pulls.makeRoomForHolds(missing.size());
         for (Item item : missing) {
             Hold hold = pulls.hold(item.entry);
-            item.hold = hold;
             if (hold == null) {
                 continue;
             }
-            hold.requestedNanos = parts.nanoTime();
+            item.await(hold, parts.nanoTime());
             item.endsUpload = pulls.prefetches.has(item.entry);
             recent.remove(new Content(item.entry));
             if (item.isSmall() && !isBatch && !hold.isRunning) {
@@ -251,6 +255,7 @@ final class HoldRequests {
         }
         Hold.Outcome outcome = hold.outcome();
         if (outcome != null) {
+            hold.requesters.remove(item.entry.originNodeId());
             HoldAnswer last = lastResponse(hold, outcome);
             return () -> last;
         }

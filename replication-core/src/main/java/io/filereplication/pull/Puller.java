@@ -100,6 +100,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         holds = new HoldRequests(parts, pulls);
         scan = new CatchUpScan(parts, scans, readiness, pulls, removals);
         scrub = new Scrub(parts, pulls, removals);
+        files.watchKept((path, isPublishable) -> owner.post(() -> pulls.onKeptChanged(path, isPublishable)));
     }
 
     /** The owner runs this after each event. Each part starts the worker that its state calls for. */
@@ -173,10 +174,17 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-        // The store must know the deleted entries and the change before anything is removed or published.
-        if (!deletes.isEmpty()) {
-            files.deregistered(deletes, puts);
-        }
+        changed(at, puts, deletes, List.of());
+    }
+
+    @Override
+    public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+        // The store must know the old entries and the change before anything is removed or published.
+        files.deregistered(
+                overwritten.isEmpty()
+                        ? deletes
+                        : Stream.concat(deletes.stream(), overwritten.stream()).toList(),
+                puts);
         boolean removesNow = isPulling() && !follow(puts, deletes);
         readiness.postChange(() -> {
             for (FileEntry deleted : deletes) {

@@ -481,6 +481,22 @@ final class Pulls {
         }
     }
 
+    /** A kept file of the path has become publishable, or is in doubt or gone. A put, a hold or a hash may be the cause, so no pull needs to know. */
+    void onKeptChanged(FilePath path, boolean isPublishable) {
+        changes.check(path);
+        for (Pull pull : pullsOf(path)) {
+            if (isPublishable
+                    && pull.hasVersion()
+                    && pull.awaitsFetch()
+                    && pull.hold() == null
+                    && files.isPublishable(pull.entry)) {
+                onKept(pull);
+            } else if (!isPublishable && pull.state == Stage.AWAITS_CHANGE && !files.isPublishable(pull.entry)) {
+                enqueue(pull, Purpose.FETCH, queue.tail(), "its kept file is in doubt or gone");
+            }
+        }
+    }
+
     private void onKept(Pull pull) {
         if (changes.awaits(pull.entry)) {
             become(pull, Stage.AWAITS_CHANGE, "its change has other files");

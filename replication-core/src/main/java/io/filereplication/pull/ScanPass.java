@@ -71,6 +71,8 @@ final class ScanPass {
     private final Search small = new Search(true);
     private final Search large = new Search(false);
     private final State difference = new State();
+    /** The published entries whose content the manifest no longer has at their path. */
+    private final List<FileEntry> gone = new ArrayList<>();
 
     private Phase phase = Phase.COMPARING_HISTORIES;
     private @Nullable FilePath cursor;
@@ -129,6 +131,12 @@ final class ScanPass {
             return compared(null);
         }
         superfluous(page).forEach(difference::delete);
+        for (PublishedFile file : page) {
+            FileEntry registered = manifest.get(file.path());
+            if (gone.size() < MAX_CHANGING && (registered == null || !registered.hasContentOf(file.entry()))) {
+                gone.add(file.entry());
+            }
+        }
         if (page.isEmpty()) {
             enter(Phase.COMPARING_ENTRIES);
         }
@@ -169,6 +177,8 @@ final class ScanPass {
     }
 
     private Found compared(@Nullable State change) {
+        files.compared(gone, gone.isEmpty() ? List.of() : difference.files());
+        gone.clear();
         changes.compared(comparison, change);
         enter(Phase.FINDING_REMOVALS);
         return new Compared(change);

@@ -157,11 +157,11 @@ final class ContentFiles {
 
     /** Deletes the digest files of all contents that are not here. */
     void restoreDigests() throws StorageException {
-        Set<String> names = new HashSet<>();
+        Set<Sha256> here;
         synchronized (this) {
-            contents.keySet().forEach(sha256 -> names.add(sha256.hex()));
+            here = Set.copyOf(contents.keySet());
         }
-        digests.retainOnly(names);
+        digests.retainOnly(here::contains);
     }
 
     /** Requires the lock. Returns the replaced file. */

@@ -13,14 +13,13 @@ import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
-import io.filereplication.store.KeptFiles.Kept;
+import io.filereplication.store.Kept.Trust;
 import io.filereplication.store.LocalFiles.Presence;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
@@ -29,9 +28,6 @@ import org.slf4j.LoggerFactory;
 
 /** Determines the content of files on the disk and records it in the journal. Thread-safe. */
 final class Contents {
-    /** Prefix of copies in {@code partial/}. */
-    static final String COPY = "copy-";
-
     static final LongConsumer NO_PROGRESS = bytes -> {};
 
     private static final Logger LOG = LoggerFactory.getLogger(Contents.class);
@@ -42,11 +38,11 @@ final class Contents {
     private final Journal journal;
     private final KeptFiles kept;
     private final DigestStore digests;
-    private final Collector collector;
     private final ForeignFiles foreign;
     private final FileHasher hasher;
     private final Lock switching;
-    private final AtomicLong nextCopy = new AtomicLong();
+    /** Held while digests are rebuilt, so that the requests for the ranges of one file hash it once. */
+    private final Lock rebuilding;
 
     Contents(StoreParts parts) {
         this.parts = parts;
@@ -54,10 +50,10 @@ final class Contents {
         this.journal = parts.journal();
         this.kept = parts.kept();
         this.digests = parts.digests();
-        this.collector = parts.collector();
         this.foreign = parts.foreign();
         this.hasher = parts.hasher();
         this.switching = parts.switching();
+        this.rebuilding = parts.host().scheduler().newLock();
     }
 
     /** See {@link LocalFiles#lookUp}. */
@@ -147,6 +143,9 @@ final class Contents {
         Hashed found;
         try (Disk.Reader in = open(path)) {
             if (in == null || in.stamp().sizeBytes() != entry.sizeBytes()) {
+                if (in != null) {
+                    dropSecondName(entry, in.stamp());
+                }
                 return lookUp(entry);
             }
             found = hasher.hash(path.value(), in, bytesPerSecond, progress);
@@ -154,14 +153,16 @@ final class Contents {
             if (e.kind() == StorageException.Kind.FAILED) {
                 Seen seen = disk.stat(path.value());
                 if (seen != null) {
-                    kept.doubt(entry.sha256(), seen.stamp().inode());
+                    kept.doubt(entry, seen.stamp().inode());
                     foreign.add(path, seen.stamp(), null);
                 }
             }
             throw e;
         }
         Sha256 content = found.digests().whole();
-        if (content.equals(entry.sha256()) && foreign.hasFailedSync(path, found.stamp())) {
+        if (!content.equals(entry.sha256())) {
+            dropSecondName(entry, found.stamp());
+        } else if (foreign.hasFailedSync(path, found.stamp())) {
             // Copy first: these may be the last readable bytes.
             kept.release(copy(path, content));
         }
@@ -175,6 +176,14 @@ final class Contents {
             return conclude(entry, found);
         } finally {
             switching.unlock();
+        }
+    }
+
+    /** The file at the path does not have the entry's content. If the kept name of that content has the same inode, its bytes are damaged too. */
+    private void dropSecondName(FileEntry entry, FileStamp atPath) throws StorageException {
+        Kept second = kept.get(Names.of(entry));
+        if (second != null && second.inode() == atPath.inode()) {
+            var unused = kept.dropDamaged(second);
         }
     }
 
@@ -289,7 +298,7 @@ final class Contents {
     /** Requires the lock. */
     private void doubt(PublishedFile file) throws StorageException {
         Sha256 sha256 = file.entry().sha256();
-        kept.doubt(sha256, file.stamp().inode());
+        kept.doubt(file.entry(), file.stamp().inode());
         // Other paths cannot be read without the digests.
         if (journal.withContent(sha256).allMatch(other -> other.path().equals(file.path()))) {
             digests.drop(sha256, file.entry().sizeBytes());
@@ -365,18 +374,22 @@ final class Contents {
         }
     }
 
-    /** Returns a name in {@code partial/} that is used once, and that the next start deletes. */
-    String newCopyName() {
-        return COPY + nextCopy.incrementAndGet();
-    }
-
     /** Keeps a copy of the file at the path, if the file itself cannot be linked or trusted. The copy stays in use until it is released. */
     Kept copy(FilePath path, Sha256 content) throws StorageException {
-        String copy = newCopyName();
-        String place = Names.inPartial(copy);
-        collector.begin(copy);
-        try (Disk.Reader in = open(path);
-                Disk.Writer out = parts.writeback().write(place)) {
+        String copy = parts.partials().beginCopy();
+        try (Disk.Reader in = open(path)) {
+            return kept.add(copy, Names.of(path, content), path, copy(in, copy, path, content));
+        } catch (StorageException e) {
+            disk.deleteAfter(e, Names.inPartial(copy));
+            throw e;
+        } finally {
+            parts.partials().end(copy);
+        }
+    }
+
+    /** Copies a file to {@code partial/COPY}, verifies it and makes it durable. The caller deletes that name. */
+    FileStamp copy(Disk.@Nullable Reader in, String copy, FilePath path, Sha256 content) throws StorageException {
+        try (Disk.Writer out = parts.writeback().write(Names.inPartial(copy))) {
             PrefixHasher copied = new PrefixHasher();
             if (in != null) {
                 ByteBuffer buffer = ByteBuffer.allocate(READ_BYTES);
@@ -387,12 +400,7 @@ final class Contents {
                 throw new StorageException(
                         StorageException.Kind.CHANGED, "File " + path + " changed while it was copied");
             }
-            return kept.add(copy, Names.of(path, content), path, out.sync());
-        } catch (StorageException e) {
-            disk.deleteAfter(e, place);
-            throw e;
-        } finally {
-            collector.written(copy);
+            return out.sync();
         }
     }
 
@@ -401,35 +409,27 @@ final class Contents {
     /** Returns the digests of a kept file. If the content does not match the file's name, deletes the file and returns null. */
     @Nullable
     PrefixDigests digestsOf(Kept file, FilePath path, Sha256 sha256) throws StorageException {
-        return digestsOf(file, path, sha256, false, NO_PROGRESS);
+        FileStamp stamp = kept.stat(file.name());
+        PrefixDigests known = stamp == null ? null : digests.find(sha256, stamp.sizeBytes());
+        return known != null ? known : hash(file, path, sha256, Trust.STALE, NO_PROGRESS);
     }
 
-    /** Like {@link #digestsOf(Kept, FilePath, Sha256)}, but always hashes the file, which is about to get its path. */
+    /**
+     * Like {@link #digestsOf}, but always hashes the file.
+     *
+     * @param trust the least trust that an intact file gets. Only a hash for the file's own promise or path makes it {@link Trust#VERIFIED}
+     */
     @Nullable
-    PrefixDigests rehash(Kept file, FilePath path, Sha256 sha256, LongConsumer progress) throws StorageException {
-        PrefixDigests content = digestsOf(file, path, sha256, true, progress);
-        if (content != null) {
-            file.refreshed();
-        }
-        return content;
-    }
-
-    /** @param mustHash false if a file that was verified before, and has kept its stamp, is trusted */
-    @Nullable
-    PrefixDigests digestsOf(Kept file, FilePath path, Sha256 sha256, boolean mustHash, LongConsumer progress)
+    PrefixDigests hash(Kept used, FilePath path, Sha256 sha256, Trust trust, LongConsumer progress)
             throws StorageException {
-        Hashed found = null;
-        FileStamp before = file.stamp();
+        Kept file = kept.get(used.name());
+        if (file == null) {
+            return null;
+        }
+        Hashed found;
         // Operators may delete kept files to free space.
         try (Disk.Reader in = disk.read(file.place())) {
-            boolean isVerified = !mustHash && in != null && in.stamp().equals(file.stamp());
-            PrefixDigests known = isVerified ? digests.find(sha256, file.sizeBytes()) : null;
-            if (known != null) {
-                return known;
-            }
-            if (in != null) {
-                found = hasher.hash(path.value(), in, 0, progress);
-            }
+            found = in == null ? null : hasher.hash(path.value(), in, 0, progress);
         } catch (InterruptedException e) {
             throw interrupted(path, e);
         }
@@ -437,10 +437,38 @@ final class Contents {
             if (found != null) {
                 doubt(sha256, found.stamp());
             }
-            return kept.dropUnlessReplaced(file, before) ? null : digestsOf(file, path, sha256, mustHash, progress);
+            return kept.dropDamaged(file) ? null : hash(file, path, sha256, trust, progress);
         }
-        digests.save(found.digests());
-        kept.verified(file, before, path, found.stamp());
+        parts.saveDigests(found.digests());
+        kept.verified(file, path, found.stamp(), trust);
         return found.digests();
+    }
+
+    /** Returns the digests of an open file that is trusted, and rebuilds them if they are missing. Returns null if that finds damage. */
+    @Nullable
+    PrefixDigests digestsOf(Disk.Reader in, FilePath path, Sha256 sha256) throws StorageException {
+        PrefixDigests known = digests.find(sha256, in.stamp().sizeBytes());
+        if (known != null) {
+            return known;
+        }
+        rebuilding.lock();
+        try {
+            known = digests.find(sha256, in.stamp().sizeBytes());
+            known = known != null ? known : hasher.hash(path.value(), in, 0).digests();
+            if (!known.whole().equals(sha256)) {
+                doubt(sha256, in.stamp());
+                return null;
+            }
+            try {
+                digests.save(known);
+            } catch (StorageException e) {
+                parts.log().failure(LOG, "cannot store the digests of {}, so each read hashes the file", path, e);
+            }
+            return known;
+        } catch (InterruptedException e) {
+            throw interrupted(path, e);
+        } finally {
+            rebuilding.unlock();
+        }
     }
 }

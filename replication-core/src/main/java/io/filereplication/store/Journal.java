@@ -9,6 +9,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.Records;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.JournalRecord.Part;
@@ -30,10 +31,10 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -82,7 +83,6 @@ final class Journal implements AutoCloseable {
     private static final long MAGIC = 0x46524a4f55524e4cL;
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES + 2 * Long.BYTES + Integer.BYTES;
     private static final int CRC_AT = HEADER_BYTES - Integer.BYTES;
-    static final int FRAME_BYTES = 2 * Integer.BYTES;
     private static final int MAX_RECORD_BYTES = 256 << 20;
     private static final int READ_BYTES = 64 << 10;
     /** Maximum number of files per record in a beginning. */
@@ -92,14 +92,14 @@ final class Journal implements AutoCloseable {
     private final GroupId group;
     private final NodeLog log;
     private final ConcurrentSkipListMap<FilePath, PublishedFile> published = new ConcurrentSkipListMap<>();
-    /** Makes each lookup and each change of {@link #published}. */
-    private final RecentPaths<PublishedFile> byPath = new RecentPaths<>(published);
-
     /** Guards each change of {@link #published}, so that both agree. */
     private final ContentIndex index = new ContentIndex();
-    /** The files that have lost their path and are still in {@code kept/}, by their name there. */
-    private final Map<String, Removed> removed = new ConcurrentHashMap<>();
+    /** The files that have lost their path according to the records, by their name in {@code kept/}, until {@link #takeRemoved}. */
+    private Map<String, Removed> removed = new HashMap<>();
+    /** Supplies the deleted files for a new journal. */
+    private Supplier<Stream<Removed>> current = () -> removed.values().stream();
 
+    private final Map<String, Removed> unwritten = new ConcurrentHashMap<>();
     /** Paths in the running switch. */
     private final Set<FilePath> changing = ConcurrentHashMap.newKeySet();
 
@@ -227,7 +227,7 @@ final class Journal implements AutoCloseable {
 
     /** Reads the journal with this number. Returns false if its beginning is incomplete; the readable part is still loaded. */
     private boolean read(long found) throws StorageException {
-        published.keySet().forEach(path -> byPath.set(path, null));
+        published.clear();
         index.clear();
         removed.clear();
         notes.clear();
@@ -246,9 +246,9 @@ final class Journal implements AutoCloseable {
 
     private boolean hasHeader(Disk.Reader in) throws StorageException {
         ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
-        if (!fill(in, header, 0)
+        if (!Records.fill(in, header, 0)
                 || header.flip().getLong() != MAGIC
-                || crc(header.slice(0, CRC_AT)) != header.getInt(CRC_AT)) {
+                || Records.crc(header.slice(0, CRC_AT)) != header.getInt(CRC_AT)) {
             return false;
         }
         int version = header.getInt();
@@ -264,47 +264,36 @@ final class Journal implements AutoCloseable {
         return true;
     }
 
-    static boolean fill(Disk.Reader in, ByteBuffer target, long position) throws StorageException {
-        long at = position;
-        while (target.hasRemaining()) {
-            int read = in.read(target, at);
-            if (read <= 0) {
-                return false;
-            }
-            at += read;
-        }
-        return true;
-    }
-
     private boolean readRecords(Disk.Reader in) throws StorageException {
-        JournalRecord.Origins origins = new JournalRecord.Origins();
+        Records.Origins origins = new Records.Origins();
         boolean complete = false;
         end = HEADER_BYTES;
         ByteBuffer window = ByteBuffer.allocate(READ_BYTES).limit(0);
         while (true) {
-            window = window(in, window, FRAME_BYTES);
-            if (window.remaining() < FRAME_BYTES) {
+            window = window(in, window, Records.FRAME_BYTES);
+            if (window.remaining() < Records.FRAME_BYTES) {
                 return complete;
             }
             int length = window.getInt(window.position());
             if (length <= 0 || length > MAX_RECORD_BYTES) {
                 return complete;
             }
-            window = window(in, window, FRAME_BYTES + length);
-            if (window.remaining() < FRAME_BYTES + length) {
+            window = window(in, window, Records.FRAME_BYTES + length);
+            if (window.remaining() < Records.FRAME_BYTES + length) {
                 return complete;
             }
-            ByteBuffer payload = window.slice(window.position() + FRAME_BYTES, length);
-            if (crc(payload.duplicate()) != window.getInt(window.position() + Integer.BYTES)) {
+            ByteBuffer payload = window.slice(window.position() + Records.FRAME_BYTES, length);
+            if (Records.crc(payload.duplicate()) != window.getInt(window.position() + Integer.BYTES)) {
                 return complete;
             }
             JournalRecord record = parse(payload, origins);
             if (complete) {
                 remember(record);
             }
+            readRemoved(record);
             apply(record);
-            end += FRAME_BYTES + length;
-            window.position(window.position() + FRAME_BYTES + length);
+            end += Records.FRAME_BYTES + length;
+            window.position(window.position() + Records.FRAME_BYTES + length);
             if (record.part() == Part.END_OF_BEGINNING) {
                 complete = true;
                 beginning = end;
@@ -314,7 +303,7 @@ final class Journal implements AutoCloseable {
     }
 
     /** The checksum was valid, so a record that cannot be parsed comes from a newer build and is not corrupt. */
-    private static JournalRecord parse(ByteBuffer payload, JournalRecord.Origins origins) throws StorageException {
+    private static JournalRecord parse(ByteBuffer payload, Records.Origins origins) throws StorageException {
         try {
             return JournalRecord.parse(payload, origins);
         } catch (RuntimeException e) {
@@ -339,6 +328,33 @@ final class Journal implements AutoCloseable {
         return window.flip();
     }
 
+    /** Call this before the record is applied. A file that loses its path is lost, unless the record says otherwise. */
+    private void readRemoved(JournalRecord record) {
+        if (record.part() == Part.CHANGE) {
+            Instant at = Instant.ofEpochMilli(record.atMillis());
+            for (FileEntry old : leaving(record.given(), record.taken())) {
+                removed.put(Names.of(old), new Removed(new DeletedFile(old, at), true));
+            }
+            if (!removed.isEmpty()) {
+                record.given().forEach(file -> removed.remove(Names.of(file.entry())));
+            }
+        }
+        record.deleted().forEach(file -> removed.put(Names.of(file.entry()), Removed.ofJournal(file)));
+    }
+
+    /** Returns the entries whose content loses its path in a switch. */
+    List<FileEntry> leaving(List<PublishedFile> given, Collection<FilePath> taken) {
+        List<FileEntry> old = new ArrayList<>();
+        taken.stream().map(published::get).filter(Objects::nonNull).forEach(file -> old.add(file.entry()));
+        for (PublishedFile file : given) {
+            PublishedFile before = published.get(file.path());
+            if (before != null && !before.entry().hasContentOf(file.entry())) {
+                old.add(before.entry());
+            }
+        }
+        return old;
+    }
+
     /** Remembers the old and new files of the record's paths for {@link Switch#finish}. */
     private void remember(JournalRecord record) {
         record.given().forEach(file -> formerOf(file.path()).add(file));
@@ -349,7 +365,7 @@ final class Journal implements AutoCloseable {
     /** Adds the path's current file to its former files, and returns that list. */
     private List<PublishedFile> formerOf(FilePath path) {
         List<PublishedFile> files = former.computeIfAbsent(path, key -> new ArrayList<>());
-        PublishedFile now = byPath.get(path);
+        PublishedFile now = published.get(path);
         if (now != null) {
             files.add(now);
         }
@@ -383,12 +399,6 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    static int crc(ByteBuffer bytes) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes);
-        return (int) crc.getValue();
-    }
-
     /**
      * Writes the records after the beginning again. If their fsync failed in the last process, they may exist only in the page
      * cache. Overwrites an incomplete last record with zeros.
@@ -398,7 +408,7 @@ final class Journal implements AutoCloseable {
         try (Disk.Reader in = Objects.requireNonNull(disk.read(nameOf(number)))) {
             for (long at = beginning; at < allocated; at += chunk.limit()) {
                 chunk.clear().limit((int) Math.min(chunk.capacity(), allocated - at));
-                fill(in, chunk, at);
+                Records.fill(in, chunk, at);
                 int used = (int) Math.max(0, Math.min(chunk.limit(), end - at));
                 Arrays.fill(chunk.array(), used, chunk.limit(), (byte) 0);
                 put(chunk.rewind(), at);
@@ -410,13 +420,19 @@ final class Journal implements AutoCloseable {
 
     @Nullable
     PublishedFile get(FilePath path) {
-        return byPath.get(path);
+        return published.get(path);
     }
 
     /** Returns true if the path has this content and no running switch changes the path. */
     boolean has(FileEntry entry) {
-        PublishedFile file = byPath.get(entry.path());
+        PublishedFile file = published.get(entry.path());
         return file != null && file.has(entry) && !isChanging(entry.path());
+    }
+
+    /** Returns true if the path has this content, perhaps damaged. */
+    boolean lists(FileEntry entry) {
+        PublishedFile file = published.get(entry.path());
+        return file != null && file.entry().hasContentOf(entry);
     }
 
     /** Returns true if the running switch may change the file of {@code path}. */
@@ -449,7 +465,7 @@ final class Journal implements AutoCloseable {
     List<PublishedFile> inTheWayOf(FilePath path) {
         List<PublishedFile> found = new ArrayList<>();
         for (FilePath above = path.parent(); above != null; above = above.parent()) {
-            PublishedFile file = byPath.get(above);
+            PublishedFile file = published.get(above);
             if (file != null) {
                 found.add(file);
             }
@@ -482,7 +498,7 @@ final class Journal implements AutoCloseable {
     }
 
     private Stream<PublishedFile> find(Stream<FilePath> paths, Sha256 sha256) {
-        return paths.map(byPath::get)
+        return paths.map(published::get)
                 .filter(file -> file != null && file.entry().sha256().equals(sha256));
     }
 
@@ -491,9 +507,12 @@ final class Journal implements AutoCloseable {
         return Collections.unmodifiableMap(published);
     }
 
-    /** The files that have lost their path, by their name in {@code kept/}. The collector removes those that leave {@code kept/}. */
-    Map<String, Removed> removed() {
-        return removed;
+    /** Returns the files that have lost their path according to the records, and forgets them. From now on {@code owner} knows them. */
+    Collection<Removed> takeRemoved(Supplier<Stream<Removed>> owner) {
+        Collection<Removed> all = removed.values();
+        removed = Map.of();
+        current = owner;
+        return all;
     }
 
     /** A compaction by a build up to 0.3.0 has left the time of {@link Note#DISTRUST} only in its text. Returns 0 if it is not there. */
@@ -527,18 +546,16 @@ final class Journal implements AutoCloseable {
     /** Marks a file as doubtful, because another program has changed or removed it. Only in memory; the next process detects the change again. */
     void doubt(PublishedFile file) {
         synchronized (index) {
-            if (file.equals(byPath.get(file.path()))) {
+            if (file.equals(published.get(file.path()))) {
                 set(file.path(), file.doubted());
             }
         }
     }
 
-    /** Gives the path a file, or none. Returns its former file. */
-    private @Nullable PublishedFile set(FilePath path, @Nullable PublishedFile file) {
+    /** Gives the path a file, or none. */
+    private void set(FilePath path, @Nullable PublishedFile file) {
         synchronized (index) {
-            PublishedFile before = byPath.set(path, file);
-            index.replace(before, file);
-            return before;
+            index.replace(file == null ? published.remove(path) : published.put(path, file), file);
         }
     }
 
@@ -548,7 +565,6 @@ final class Journal implements AutoCloseable {
      */
     void stays(PublishedFile file) {
         set(file.path(), file);
-        removed.remove(Names.of(file.entry()));
         unsettled.add(file.path());
     }
 
@@ -560,7 +576,7 @@ final class Journal implements AutoCloseable {
         List<PublishedFile> given = new ArrayList<>();
         List<FilePath> taken = new ArrayList<>();
         for (FilePath path : unsettled) {
-            PublishedFile file = byPath.get(path);
+            PublishedFile file = published.get(path);
             if (file != null && file.isStill(disk.stat(path.value()))) {
                 given.add(file);
             } else {
@@ -584,7 +600,8 @@ final class Journal implements AutoCloseable {
     /** Makes the record durable. The state in memory changes only with {@link #apply}. */
     void write(JournalRecord record) throws StorageException {
         renewIfDue();
-        ByteBuffer frame = frame(record);
+        List<Removed> late = unwritten.isEmpty() ? List.of() : List.copyOf(unwritten.values());
+        ByteBuffer frame = Records.frame(record.with(late).toBytes());
         int length = frame.remaining();
         preallocate(length, record.given().isEmpty() ? 0 : RESERVE_BYTES);
         put(frame, end);
@@ -592,7 +609,21 @@ final class Journal implements AutoCloseable {
         disk.syncBytes(nameOf(number));
         damaged = false;
         end += length;
+        late.forEach(file -> unwritten.remove(file.name(), file));
         changed(record);
+    }
+
+    /** Begins a new journal, so that no record names a file that was destroyed. On a full disk, the next record tries again. */
+    void forgetRemoved(long atMillis, long applied) throws StorageException {
+        try {
+            note(Map.of(), atMillis, applied);
+            renew();
+        } catch (StorageException e) {
+            renewAt = 0;
+            if (e.kind() != StorageException.Kind.NO_ROOM) {
+                throw e;
+            }
+        }
     }
 
     private void renewIfDue() throws StorageException {
@@ -617,18 +648,20 @@ final class Journal implements AutoCloseable {
         apply(record);
     }
 
-    /** Records the deletion of files that were never published on this node. They are already in {@link #removed()}. */
-    void deleted(List<DeletedFile> files, long atMillis, long applied) throws StorageException {
-        write(new JournalRecord(Part.CHANGE, atMillis, applied, List.of(), List.of(), files, Map.of()));
+    /** Adds a file to the next record, whatever that record is for. So no record has a log index whose losses a restart would miss. Never blocks. */
+    void writeLater(Removed file) {
+        unwritten.put(file.name(), file);
     }
 
-    static ByteBuffer frame(JournalRecord record) {
-        byte[] payload = record.toBytes();
-        ByteBuffer frame = ByteBuffer.allocate(FRAME_BYTES + payload.length);
-        return frame.putInt(payload.length)
-                .putInt(crc(ByteBuffer.wrap(payload)))
-                .put(payload)
-                .flip();
+    /** Called when the file has left {@code kept/}. */
+    void neverWrite(@Nullable Removed file) {
+        if (file != null) {
+            unwritten.remove(file.name(), file);
+        }
+    }
+
+    boolean hasUnwritten() {
+        return !unwritten.isEmpty();
     }
 
     private void preallocate(int bytes, int reserve) throws StorageException {
@@ -682,40 +715,12 @@ final class Journal implements AutoCloseable {
     /** Applies a durable record to the state in memory, after the names were changed. */
     void apply(JournalRecord record) {
         switches.incrementAndGet();
-        Instant at = Instant.ofEpochMilli(record.atMillis());
         if (!unsettled.isEmpty()) {
             record.taken().forEach(unsettled::remove);
             record.given().forEach(file -> unsettled.remove(file.path()));
         }
-        List<FileEntry> old = new ArrayList<>();
-        for (FilePath path : record.taken()) {
-            PublishedFile before = set(path, null);
-            if (before != null) {
-                old.add(before.entry());
-            }
-        }
-        List<FileEntry> arrived = new ArrayList<>();
-        for (PublishedFile file : record.given()) {
-            PublishedFile before = set(file.path(), file);
-            if (record.part() == Part.CHANGE
-                    && (before == null || !before.entry().hasContentOf(file.entry()))) {
-                arrived.add(file.entry());
-                if (before != null) {
-                    old.add(before.entry());
-                }
-            }
-        }
-        Removed.of(old, arrived, at, record.appliedIndex()).forEach(file -> removed.put(file.name(), file));
-        if (record.part() == Part.CHANGE && !removed.isEmpty()) {
-            record.given().forEach(file -> removed.remove(Names.of(file.entry())));
-        }
-        for (DeletedFile file : record.deleted()) {
-            removed.compute(
-                    Names.of(file.entry()),
-                    (name, known) -> known == null
-                            ? new Removed(file, true, record.appliedIndex())
-                            : new Removed(file, known.isLost(), known.appliedIndex()));
-        }
+        record.taken().forEach(path -> set(path, null));
+        record.given().forEach(file -> set(file.path(), file));
         takenPaths += record.taken().size();
         if (record.notes().containsKey(Note.DISTRUST)) {
             distrustMillis = record.atMillis() != 0 ? record.atMillis() : timeInOldNote(record);
@@ -772,7 +777,7 @@ final class Journal implements AutoCloseable {
         header.putLong(MAGIC).putInt(VERSION);
         header.putLong(group.value().getMostSignificantBits())
                 .putLong(group.value().getLeastSignificantBits())
-                .putInt(crc(header.slice(0, CRC_AT)));
+                .putInt(Records.crc(header.slice(0, CRC_AT)));
         next.write(header.flip(), 0);
         List<PublishedFile> files = new ArrayList<>(FILES_AT_A_TIME);
         for (PublishedFile file : published.values()) {
@@ -783,8 +788,8 @@ final class Journal implements AutoCloseable {
             }
         }
         List<DeletedFile> gone = new ArrayList<>(FILES_AT_A_TIME);
-        for (Removed file : removed.values()) {
-            gone.add(file.file());
+        for (Removed file : current.get().toList()) {
+            gone.add(file.toJournal());
             if (gone.size() == FILES_AT_A_TIME) {
                 restate(next, Part.BEGINNING, List.of(), gone);
                 gone.clear();
@@ -797,7 +802,8 @@ final class Journal implements AutoCloseable {
     private void restate(Disk.Writer next, Part part, List<PublishedFile> files, List<DeletedFile> gone)
             throws StorageException {
         Map<Note, String> texts = part == Part.END_OF_BEGINNING ? notes : Map.of();
-        ByteBuffer frame = frame(new JournalRecord(part, distrustMillis, appliedIndex, files, List.of(), gone, texts));
+        ByteBuffer frame = Records.frame(
+                new JournalRecord(part, distrustMillis, appliedIndex, files, List.of(), gone, texts).toBytes());
         next.write(frame, next.length());
     }
 

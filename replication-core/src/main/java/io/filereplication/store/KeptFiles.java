@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -7,6 +8,8 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
+import io.filereplication.store.Kept.Sharing;
+import io.filereplication.store.Kept.Trust;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableSet;
@@ -15,155 +18,69 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
-import java.util.function.BooleanSupplier;
+import java.util.function.BiConsumer;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files in {@code kept/}: complete and durable, not published, and perhaps needed by a log entry.
+ * The files in {@code kept/}: complete and durable, and perhaps needed by a log entry. This class owns the {@link Kept} record of each name.
  *
- * <p>Thread-safe. A lock is held while a name changes, so that no file is deleted when another thread begins to use it. The locks are
- * striped by name.
+ * <p><b>A claimed name never moves.</b> If a put or a promise relies on a name, its path gets a hard link, and the name stays until the
+ * {@link Collector} finds no claim. Otherwise a program that replaces the published file would take the bytes from that put. A file of
+ * the same content may take the place of a name's file, in one rename.
+ *
+ * <p>Thread-safe. A record is replaced atomically and without waiting, so the thread that applies the log may change claims. A lock is held
+ * while a name changes on the disk, so that no file is deleted when another thread begins to use it. The locks are striped by name.
  */
 final class KeptFiles {
-    /** The round of files that were never promised. */
-    static final long NEVER = -1;
     /** Number of lock stripes, enough that threads with different files rarely contend. */
     private static final int LOCKS = 64;
 
     private final Disk disk;
+    private final PartialNames partials;
     private final List<Lock> locks;
-    private final Map<String, Kept> files = new ConcurrentHashMap<>();
-    /** Reference counts, by name: an equal put may publish the file of a put, whose use must hold when the file loses its path again. */
-    private final Map<String, Integer> uses = new ConcurrentHashMap<>();
+    private final Map<String, Kept> records = new ConcurrentHashMap<>();
     /** The names of the files above 1 MiB. Names of one content are neighbours, because they begin with its digest. */
     private final NavigableSet<String> large = new ConcurrentSkipListSet<>();
+
     /** Number of changes of names in {@code kept/}. */
     private final AtomicLong changes = new AtomicLong();
 
     private final AtomicLong synced = new AtomicLong();
+    private final AtomicLong lastLink = new AtomicLong();
     /** Returns the current round of this node's manifest. */
     private final LongSupplier round;
 
-    /** Says what must happen before a file is published that may be a hard link to the file of another path; see {@link Reuse}. */
-    enum Sharing {
-        /** Nothing, as far as this process knows. */
-        NONE,
-        /** Nothing. The file takes over its inode, so no other kept file should count on that inode. */
-        CLAIMED,
-        /** A pull must decide whether the file needs a copy. */
-        UNDECIDED,
-        /** A switch has found that the file needs a copy. */
-        REJECTED
-    }
-
-    /** One kept file. The name's lock guards the round. */
-    static final class Kept {
-        private final String name;
-        private volatile long sizeBytes;
-        private volatile long modifiedNanos;
-        private volatile long inode;
-        private volatile Sharing sharing = Sharing.NONE;
-        private volatile boolean isStale;
-        private volatile boolean isExpected;
-        /** Null if the file must be hashed before use, for example because an earlier process left it. */
-        private volatile @Nullable FileStamp stamp;
-        /** Null if an earlier process left the file and the journal does not know it. */
-        private volatile @Nullable FilePath path;
-        /** The last round in which this node promised, or may have promised, to hold the file. */
-        private long round = NEVER;
-
-        private Kept(String name) {
-            this.name = name;
-        }
-
-        /** The name of the file below the storage root. */
-        String place() {
-            return Names.inKept(name);
-        }
-
-        String name() {
-            return name;
-        }
-
-        long sizeBytes() {
-            return sizeBytes;
-        }
-
-        long modifiedNanos() {
-            return modifiedNanos;
-        }
-
-        long inode() {
-            return inode;
-        }
-
-        Sharing sharing() {
-            return sharing;
-        }
-
-        /**
-         * Returns true if the file has lost its path, so that no scrub reads it. It can be read, but must be hashed before it is promised or
-         * registered again.
-         */
-        boolean isStale() {
-            return isStale;
-        }
-
-        /** Returns true if the file was promised to a put that may still be under way, also if the round of the promise is over. */
-        boolean isExpected() {
-            return isExpected;
-        }
-
-        void abandon() {
-            isExpected = false;
-        }
-
-        /** Called after a hash for the file's own path. */
-        void refreshed() {
-            isStale = false;
-        }
-
-        /** Returns true if no pull must look at the file before it is published. */
-        boolean isDecided() {
-            Sharing now = sharing;
-            return now == Sharing.NONE || now == Sharing.CLAIMED;
-        }
-
-        void sharing(Sharing now) {
-            sharing = now;
-        }
-
-        /** The digest in the name of a file that is not foreign. */
-        Sha256 sha256() {
-            return Sha256.parse(name.substring(0, 2 * Sha256.BYTES));
-        }
-
-        @Nullable
-        FilePath path() {
-            return path;
-        }
-
-        /** The attributes of the file, or null if it must be hashed before use. */
-        @Nullable
-        FileStamp stamp() {
-            return stamp;
-        }
-
-        boolean isForeign() {
-            return name.startsWith(Names.FOREIGN);
-        }
-    }
+    private volatile BiConsumer<FilePath, Boolean> watcher = (path, isPublishable) -> {};
+    /** True if the last attempt to create a hard link has succeeded. */
+    private volatile boolean hasLinks;
 
     /** Creates an empty list. {@code newLock} creates locks that may be held across I/O. */
-    KeptFiles(Disk disk, Supplier<Lock> newLock, LongSupplier round) {
+    KeptFiles(Disk disk, PartialNames partials, Supplier<Lock> newLock, LongSupplier round) {
         this.disk = disk;
+        this.partials = partials;
         this.locks = Stream.generate(newLock).limit(LOCKS).toList();
         this.round = round;
+    }
+
+    @FunctionalInterface
+    private interface Step<T extends @Nullable Object> {
+        /** {@code file} is null if the name has none. */
+        T run(@Nullable Kept file) throws StorageException;
+    }
+
+    private <T extends @Nullable Object> T locked(String name, Step<T> step) throws StorageException {
+        Lock lock = lock(name);
+        try {
+            return step.run(get(name));
+        } finally {
+            lock.unlock();
+        }
     }
 
     private Lock lock(String name) {
@@ -172,52 +89,95 @@ final class KeptFiles {
         return lock;
     }
 
-    /** Loads the files that earlier processes kept. */
-    void load(Map<String, Removed> removed) throws StorageException {
+    // Records.
+
+    /** See {@link LocalFiles#watchKept}. */
+    void watch(BiConsumer<FilePath, Boolean> next) {
+        watcher = next;
+    }
+
+    /** Replaces the record of a name, and returns the new one. Never blocks. {@code change} must not call this object. */
+    Kept update(String name, UnaryOperator<Kept> change) {
+        return update(name, change, watcher);
+    }
+
+    private Kept update(String name, UnaryOperator<Kept> change, BiConsumer<FilePath, Boolean> told) {
+        Kept[] states = new Kept[2];
+        records.compute(name, (key, known) -> {
+            Kept before = known == null ? Kept.vacant(name) : known;
+            Kept after = change.apply(before);
+            if (isLarge(after) && !isLarge(before)) {
+                large.add(name);
+            } else if (isLarge(before) && !isLarge(after)) {
+                large.remove(name);
+            }
+            states[0] = before;
+            states[1] = after;
+            return after.isVacant() ? null : after;
+        });
+        Kept after = states[1];
+        if (after.isPublishable() != states[0].isPublishable() && after.path() != null) {
+            told.accept(after.path(), after.isPublishable());
+        }
+        return after;
+    }
+
+    private static boolean isLarge(Kept file) {
+        return file.hasFile() && ContentIndex.covers(file.sizeBytes()) && !file.isForeign();
+    }
+
+    Kept claim(String name, UnaryOperator<Kept.Claims> change) {
+        return update(name, file -> file.with(change.apply(file.claims())));
+    }
+
+    /** Loads the files that earlier processes kept. They may have been promised in any round. */
+    void load() throws StorageException {
         for (String name : disk.list(Names.KEPT)) {
             Seen seen = disk.stat(Names.inKept(name));
             if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
-                Removed known = removed.get(name);
-                var unused = put(
-                        name, seen.stamp(), known == null ? null : known.entry().path(), false, true);
+                update(
+                        name,
+                        file -> file.withFile(null, seen.stamp(), Trust.DOUBTED, true)
+                                .with(file.claims().inRound(Long.MAX_VALUE)));
             }
         }
     }
 
-    /**
-     * Called when the writer session of this process is open. Treats all files as promised in the current round, because earlier processes
-     * may have promised them.
-     */
+    /** Called when the writer session of this process is open. No earlier process can have promised a file in a later round. */
     void opened() {
-        for (Kept file : files.values()) {
-            Lock lock = lock(file.name);
-            try {
-                file.round = round.getAsLong();
-            } finally {
-                lock.unlock();
-            }
-        }
+        records.keySet().forEach(name -> claim(name, claims -> claims.inRound(round.getAsLong())));
     }
 
-    List<Kept> all() {
-        return List.copyOf(files.values());
+    /** All records, also those of names without a file. A live view. */
+    Stream<Kept> records() {
+        return records.values().stream();
     }
 
+    int size() {
+        return records.size();
+    }
+
+    Stream<Kept> all() {
+        return records().filter(Kept::hasFile);
+    }
+
+    /** Returns the current record of a name that has a file, or null. */
     @Nullable
     Kept get(String name) {
-        return files.get(name);
+        Kept file = records.get(name);
+        return file != null && file.hasFile() ? file : null;
     }
 
     /** Returns the files above 1 MiB whose name says that they have this content. */
     Stream<Kept> withContent(Sha256 sha256) {
         String hex = sha256.hex();
-        return large.subSet(hex + "-", hex + ".").stream().map(files::get).filter(Objects::nonNull);
+        return large.subSet(hex + "-", hex + ".").stream().map(this::get).filter(Objects::nonNull);
     }
 
     /** The total size of the files that may still need a copy. */
     long undecidedBytes() {
         return large.stream()
-                .map(files::get)
+                .map(this::get)
                 .filter(file -> file != null && !file.isDecided())
                 .mapToLong(Kept::sizeBytes)
                 .sum();
@@ -228,7 +188,8 @@ final class KeptFiles {
         String name = Names.of(file.entry());
         boolean isKept = file.isStill(disk.stat(Names.inKept(name))) || takeFromPartial(name, file);
         if (isKept) {
-            put(name, file.stamp(), file.path(), !file.isDoubted());
+            Trust trust = file.isDoubted() ? Trust.DOUBTED : Trust.VERIFIED;
+            update(name, known -> known.withFile(file.path(), file.stamp(), trust, true));
         }
         return isKept;
     }
@@ -250,219 +211,189 @@ final class KeptFiles {
         return true;
     }
 
-    // Adding files.
+    // Adding files. Each result is in use until it is released.
 
-    /**
-     * Adds the complete, durable file {@code partial/PARTIAL}, or deletes it if the content is already kept. The result is in use until
-     * {@link #release}.
-     *
-     * @param partialName equal to {@code name} if the file was received
-     */
+    /** Adds the complete, durable file {@code partial/PARTIAL}, or deletes it if the content is already kept. */
     Kept add(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            Kept file = findTrusted(name);
-            if (file != null) {
-                disk.delete(Names.inPartial(partialName));
-            } else {
-                rename(Names.inPartial(partialName), Names.inKept(name), stamp);
-                changes.incrementAndGet();
-                file = put(name, stamp, path, true);
+        return locked(name, file -> {
+            if (!isTrusted(file)) {
+                return moveIn(Names.inPartial(partialName), name, path, stamp, Trust.VERIFIED, false);
             }
-            return used(file);
-        } finally {
-            lock.unlock();
-        }
+            disk.delete(Names.inPartial(partialName));
+            return claim(name, claims -> claims.plusUses(1));
+        });
     }
 
-    /** Like {@link #add}, but replaces a file that is already kept. A promise for that file holds for the new one. */
-    Kept replace(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            rename(Names.inPartial(partialName), Names.inKept(name), stamp);
-            changes.incrementAndGet();
-            return used(put(name, stamp, path, true));
-        } finally {
-            lock.unlock();
-        }
+    /** Like {@link #add}, but replaces a file that is already kept. The claims on that file hold for the new one. */
+    Kept replace(String partialName, String name, FilePath path, FileStamp stamp, boolean isLinked)
+            throws StorageException {
+        return locked(name, file -> moveIn(Names.inPartial(partialName), name, path, stamp, Trust.VERIFIED, isLinked));
     }
 
     /**
-     * Hard-links a trusted file of another path as {@code name}, unless an intact copy is already kept. The result is in use until {@link
-     * #release}.
+     * Hard-links a trusted file of another path as {@code name}, unless an intact copy is already kept.
      *
      * @return null if another file has the name and must be hashed first. An earlier process may have promised that file
      */
     @Nullable
     Kept share(String from, String name, FileStamp stamp, FilePath path, Sharing sharing) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            Kept file = findTrusted(name);
-            if (file == null) {
-                Seen there = disk.stat(Names.inKept(name));
-                if (there != null && !there.stamp().equals(stamp)) {
-                    return null;
-                }
-                linkOnce(from, name, stamp);
-                file = put(name, stamp, path, false);
-                file.sharing = sharing;
-                file.stamp = stamp;
+        return this.<@Nullable Kept>locked(name, file -> {
+            if (isTrusted(file)) {
+                return claim(name, claims -> claims.plusUses(1));
             }
-            return used(file);
-        } finally {
-            lock.unlock();
-        }
+            Seen there = disk.stat(Names.inKept(name));
+            if (there != null && !there.stamp().equals(stamp)) {
+                return null;
+            }
+            linkIn(from, name, stamp);
+            return update(
+                    name,
+                    known -> used(
+                            known.withFile(path, stamp, Trust.VERIFIED, true).with(sharing)));
+        });
     }
 
     /**
-     * Hard-links the file at a path into {@code kept/}, unless an intact copy is already kept. Called before a published file loses its
-     * path, and before a file is registered in place. The result is in use until {@link #release}.
+     * Hard-links the file at a path into {@code kept/}, unless an intact copy is already kept. Called before a published file loses its path or
+     * is promised, and before a file is registered in place, which alone is {@link Trust#VERIFIED}.
      *
      * @param path null if another program wrote the file
-     * @param isIntact true if the bytes are known to match the name
-     * @param isStale see {@link Kept#isStale}
      */
-    Kept link(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact, boolean isStale)
-            throws StorageException {
-        Lock lock = lock(name);
-        try {
-            Kept file = files.get(name);
-            if (file == null || (isIntact && findTrusted(name) == null)) {
-                linkOnce(from, name, stamp);
-                file = put(name, stamp, path, isIntact, isStale);
+    Kept link(String from, String name, FileStamp stamp, @Nullable FilePath path, Trust trust) throws StorageException {
+        return locked(name, file -> {
+            if (file == null || (trust != Trust.DOUBTED && (file.seen().equals(stamp) || !isTrusted(file)))) {
+                linkIn(from, name, stamp);
+                update(name, known -> known.withFile(path, stamp, trust, true));
+            } else if (file.inode() == stamp.inode()) {
+                update(name, known -> known.with(trust));
             }
-            // The file was registered until now, so this node may have promised it, at the latest in the current round.
-            file.round = round.getAsLong();
-            return used(file);
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    private void linkOnce(String from, String name, FileStamp stamp) throws StorageException {
-        String target = Names.inKept(name);
-        try {
-            disk.link(from, target);
-        } catch (StorageException e) {
-            Seen there = disk.stat(target);
-            if (there == null) {
-                throw e;
-            }
-            if (there.stamp().equals(stamp)) {
-                return;
-            }
-            disk.delete(target);
-            disk.link(from, target);
-        }
-        changes.incrementAndGet();
-        requireSame(from, target, stamp);
-    }
-
-    /** Returns the kept file with this name if it is still on the disk. Operators may delete kept files to free space. */
-    private @Nullable Kept findIntact(String name) throws StorageException {
-        Kept file = files.get(name);
-        FileStamp stamp = file == null ? null : file.stamp;
-        if (file == null || stamp == null) {
-            return null;
-        }
-        Seen seen = disk.stat(file.place());
-        return seen != null && seen.stamp().equals(stamp) ? file : null;
-    }
-
-    private @Nullable Kept findTrusted(String name) throws StorageException {
-        Kept file = findIntact(name);
-        return file == null || file.isStale ? null : file;
-    }
-
-    /** Throws if another program has replaced the file at the path since the last check. */
-    private void requireSame(String from, String linked, FileStamp stamp) throws StorageException {
-        Seen seen = disk.stat(linked);
-        if (seen == null || !seen.stamp().equals(stamp)) {
-            StorageException failure = new StorageException(
-                    StorageException.Kind.CHANGED, "File " + from + " was replaced by another program in the meantime");
-            disk.deleteAfter(failure, linked);
-            throw failure;
-        }
+            // A file that was registered until now may have been promised, at the latest in the current round.
+            return claim(
+                    name,
+                    claims -> claims.plusUses(1).inRound(trust == Trust.VERIFIED ? claims.round() : round.getAsLong()));
+        });
     }
 
     /** Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately. */
-    Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact)
-            throws StorageException {
-        Lock lock = lock(name);
-        try {
-            disk.rename(from, Names.inKept(name));
-            changes.incrementAndGet();
-            Kept file = put(name, stamp, path, isIntact, true);
-            file.round = round.getAsLong();
-            return used(file);
-        } finally {
-            lock.unlock();
-        }
+    Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, Trust trust) throws StorageException {
+        return locked(name, file -> {
+            boolean isSpare = trust == Trust.DOUBTED && isIntact(file);
+            if (isSpare) {
+                disk.delete(from); // a put may rely on the intact copy
+            } else {
+                moveIn(from, name, path, stamp, trust, true);
+            }
+            return claim(name, claims -> claims.plusUses(isSpare ? 1 : 0).inRound(round.getAsLong()));
+        });
     }
 
     /**
-     * Keeps a file of the trash, unless the name is taken. The result must be hashed, and is in use until {@link #release}.
+     * Keeps a file of the trash, unless the name is taken. The result must be hashed.
      *
      * @param byRename false for a hard link
      * @return null if {@code from} is gone
      */
     @Nullable
     Kept adopt(String from, String name, FilePath path, boolean byRename) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            Kept file = files.get(name);
-            if (file == null) {
-                Seen seen = disk.stat(from);
-                if (seen == null) {
-                    return null;
-                }
-                if (byRename) {
-                    rename(from, Names.inKept(name), seen.stamp());
-                    changes.incrementAndGet();
-                } else {
-                    linkOnce(from, name, seen.stamp());
-                }
-                file = put(name, seen.stamp(), path, false, true);
+        return this.<@Nullable Kept>locked(name, file -> {
+            if (file != null) {
+                return claim(name, claims -> claims.plusUses(1));
             }
-            return used(file);
+            Seen seen = disk.stat(from);
+            if (seen == null) {
+                return null;
+            }
+            if (byRename) {
+                return moveIn(from, name, path, seen.stamp(), Trust.DOUBTED, true);
+            }
+            linkIn(from, name, seen.stamp());
+            return update(name, known -> used(known.withFile(path, seen.stamp(), Trust.DOUBTED, true)));
+        });
+    }
+
+    private static Kept used(Kept file) {
+        return file.with(file.claims().plusUses(1));
+    }
+
+    /** Requires the lock. */
+    private Kept moveIn(
+            String from, String name, @Nullable FilePath path, FileStamp stamp, Trust trust, boolean isLinked)
+            throws StorageException {
+        syncLinks(Stream.ofNullable(get(name)));
+        rename(from, Names.inKept(name), stamp);
+        changes.incrementAndGet();
+        return update(name, file -> used(file.withFile(path, stamp, trust, isLinked)));
+    }
+
+    /** Requires the lock. */
+    private void linkIn(String from, String name, FileStamp stamp) throws StorageException {
+        String target = Names.inKept(name);
+        Kept file = get(name);
+        Seen there = file == null && disk.isFree(target) ? null : disk.stat(target);
+        if (there == null) {
+            disk.link(from, target);
+            requireSame(from, target, stamp);
+        } else if (there.stamp().inode() != stamp.inode()) {
+            syncLinks(Stream.ofNullable(file));
+            linkOver(from, target, stamp);
+        } else if (!there.stamp().equals(stamp)) {
+            throw changed(from);
+        } else if (file != null) {
+            return;
+        }
+        changes.incrementAndGet();
+    }
+
+    /** Replaces the file {@code target} by a hard link to {@code from}, in one step. */
+    private void linkOver(String from, String target, FileStamp stamp) throws StorageException {
+        String name = partials.beginCopy();
+        String link = Names.inPartial(name);
+        try {
+            disk.link(from, link);
+            requireSame(from, link, stamp);
+            rename(link, target, stamp);
+        } catch (StorageException e) {
+            disk.deleteAfter(e, link);
+            throw e;
         } finally {
-            lock.unlock();
+            partials.end(name);
         }
     }
 
-    private Kept put(String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact) {
-        return put(name, stamp, path, isIntact, false);
-    }
-
-    private Kept put(String name, FileStamp stamp, @Nullable FilePath path, boolean isIntact, boolean isStale) {
-        Kept file = files.computeIfAbsent(name, Kept::new);
-        file.isStale = isStale;
-        file.path = path;
-        file.sizeBytes = stamp.sizeBytes();
-        file.modifiedNanos = stamp.modifiedNanos();
-        file.inode = stamp.inode();
-        file.sharing = Sharing.NONE;
-        file.stamp = isIntact ? stamp : null;
-        if (ContentIndex.covers(stamp.sizeBytes()) && !file.isForeign()) {
-            large.add(name);
+    /** Throws if another program has replaced or changed the file since the last check. */
+    private void requireSame(String from, String linked, FileStamp stamp) throws StorageException {
+        if (!has(linked, stamp)) {
+            StorageException failure = changed(from);
+            disk.deleteAfter(failure, linked);
+            throw failure;
         }
-        return file;
     }
 
-    private void remove(String name) {
-        files.remove(name);
-        large.remove(name);
+    private static StorageException changed(String name) {
+        return new StorageException(
+                StorageException.Kind.CHANGED, "File " + name + " was replaced by another program in the meantime");
     }
 
-    /**
-     * Renames a file. Ignores an error if the file at the new name has {@code stamp}, because a rename may take effect despite an error.
-     */
+    private boolean has(String place, FileStamp stamp) throws StorageException {
+        Seen seen = disk.stat(place);
+        return seen != null && seen.isFile() && seen.stamp().equals(stamp);
+    }
+
+    /** Stats the file, because operators may delete kept files to free space. */
+    private boolean isIntact(@Nullable Kept file) throws StorageException {
+        return file != null && file.stamp() != null && has(file.place(), file.seen());
+    }
+
+    private boolean isTrusted(@Nullable Kept file) throws StorageException {
+        return file != null && file.trust() == Trust.VERIFIED && isIntact(file);
+    }
+
+    /** Ignores an error if the new name has {@code stamp}, because a rename may take effect despite an error. */
     private void rename(String from, String to, FileStamp stamp) throws StorageException {
         try {
             disk.rename(from, to);
         } catch (StorageException e) {
-            Seen seen = disk.stat(to);
-            if (seen == null || !seen.isFile() || !seen.stamp().equals(stamp)) {
+            if (!has(to, stamp)) {
                 throw e;
             }
         }
@@ -499,6 +430,32 @@ final class KeptFiles {
         }
     }
 
+    /** Makes the paths durable that these files have got through a link. A rename needs no such step, because it is never half undone. */
+    void syncLinks(Stream<Kept> files) throws StorageException {
+        Map<String, List<Kept>> directories = files.filter(file -> file.claims().unsyncedLink() != 0)
+                .collect(Collectors.groupingBy(file ->
+                        Names.directoryOf(Objects.requireNonNull(file.path()).value())));
+        StorageException failure = null;
+        for (Map.Entry<String, List<Kept>> directory : directories.entrySet()) {
+            try {
+                Seen seen = disk.stat(directory.getKey());
+                if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
+                    disk.sync(directory.getKey());
+                }
+                for (Kept file : directory.getValue()) {
+                    claim(
+                            file.name(),
+                            now -> now.unsyncedLink() == file.claims().unsyncedLink() ? now.withUnsyncedLink(0) : now);
+                }
+            } catch (StorageException e) {
+                failure = e;
+            }
+        }
+        if (failure != null) {
+            throw failure;
+        }
+    }
+
     // Using files.
 
     /** Returns the file and marks it as in use until {@link #release}. Returns null if there is none. The file may have to be hashed first. */
@@ -506,180 +463,230 @@ final class KeptFiles {
     Kept use(String name) {
         Lock lock = lock(name);
         try {
-            Kept file = files.get(name);
-            return file == null ? null : used(file);
+            return get(name) == null ? null : claim(name, claims -> claims.plusUses(1));
         } finally {
             lock.unlock();
         }
     }
 
-    /** Requires the lock. */
-    private Kept used(Kept file) {
-        uses.merge(file.name, 1, Integer::sum);
-        return file;
-    }
-
     /** Takes no lock, because a race can only delay a deletion. */
     void release(Kept file) {
-        uses.computeIfPresent(file.name, (name, count) -> count == 1 ? null : count - 1);
+        claim(file.name(), claims -> claims.plusUses(-1));
     }
 
     /**
      * Promises to hold the file until the current round is over. The caller must call {@link #sync} before it reports the promise.
      *
-     * @return the round, or {@link #NEVER} if the file is missing, stale or not verified on this node
+     * @return the round, or {@link Kept#NEVER} if the file is missing, stale or not verified on this node
      */
     long promise(String name) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            Kept file = findTrusted(name);
-            if (file == null) {
-                return NEVER;
-            }
-            // Read the round once, because it may change between storing and returning it.
-            long now = round.getAsLong();
-            file.round = now;
-            file.isExpected = true;
-            return now;
-        } finally {
-            lock.unlock();
-        }
+        return locked(
+                name,
+                file -> isTrusted(file)
+                        ? claim(
+                                        name,
+                                        claims -> claims.inRound(round.getAsLong())
+                                                .expected(true))
+                                .claims()
+                                .round()
+                        : Kept.NEVER);
     }
 
-    /** Returns true if the disk has the file unchanged. Otherwise marks the file as doubtful. */
-    boolean isStillIntact(String name) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            boolean isIntact = findIntact(name) != null;
-            if (!isIntact) {
-                doubt(name);
+    /** Returns the stamp if the disk has the file unchanged. Otherwise marks the file as doubtful. */
+    @Nullable
+    FileStamp stat(String name) throws StorageException {
+        return this.<@Nullable FileStamp>locked(name, file -> {
+            if (file != null && isIntact(file)) {
+                return file.seen();
             }
-            return isIntact;
-        } finally {
-            lock.unlock();
-        }
+            doubt(name);
+            return null;
+        });
     }
 
-    /**
-     * Marks the file as verified after a hash, unless an intact copy has replaced it.
-     *
-     * @param before the result of {@link Kept#stamp} before the file was opened
-     */
-    void verified(Kept file, @Nullable FileStamp before, FilePath path, FileStamp stamp) {
-        Lock lock = lock(file.name);
-        try {
-            if (!isReplaced(file, before)) {
-                file.path = path;
-                file.sizeBytes = stamp.sizeBytes();
-                file.inode = stamp.inode();
-                file.stamp = stamp;
-            }
-        } finally {
-            lock.unlock();
-        }
+    /** Records the result of a hash, unless an intact copy has replaced the file. {@code before} is the record from before the file was opened. */
+    void verified(Kept before, FilePath path, FileStamp stamp, Trust trust) {
+        update(
+                before.name(),
+                file -> !file.hasFile() || isReplaced(file, before)
+                        ? file
+                        : file.withFile(
+                                        path,
+                                        stamp,
+                                        file.trust() == Trust.VERIFIED ? Trust.VERIFIED : trust,
+                                        file.isLinked())
+                                .with(file.sharing()));
     }
 
-    private static boolean isReplaced(Kept file, @Nullable FileStamp before) {
-        FileStamp now = file.stamp;
-        return now != null && !now.equals(before);
+    private static boolean isReplaced(Kept file, Kept before) {
+        return !file.seen().equals(before.seen());
     }
 
     /** Marks the file as doubtful. It must be hashed before it is used again. */
     void doubt(String name) {
-        Kept file = files.get(name);
-        if (file != null) {
-            file.stamp = null;
-        }
+        update(name, file -> file.with(Trust.DOUBTED));
     }
 
     /** Marks each file above 1 MiB as doubtful that has this content and this inode. */
     void doubt(Sha256 sha256, long inode) {
-        withContent(sha256).filter(file -> file.inode == inode).forEach(file -> doubt(file.name));
+        withContent(sha256).filter(file -> file.inode() == inode).forEach(file -> doubt(file.name()));
+    }
+
+    /** Like {@link #doubt(Sha256, long)}, and includes the second name of a smaller published file. */
+    void doubt(FileEntry entry, long inode) {
+        update(Names.of(entry), file -> file.inode() == inode ? file.with(Trust.DOUBTED) : file);
+        doubt(entry.sha256(), inode);
     }
 
     /**
-     * Marks the other names of these stale files as stale too, unless {@code isRegistered} accepts them. A rejected move leaves such a name,
+     * Marks the other names of these lost files as stale too, unless {@code isRegistered} accepts them. A rejected move leaves such a name,
      * which a later move must not trust. Does no I/O.
      */
-    void spreadStale(Stream<String> names, Predicate<Kept> isRegistered) {
-        names.filter(large::contains)
-                .map(files::get)
-                .filter(Objects::nonNull)
+    void spreadStale(Stream<Kept> lost, Predicate<Kept> isRegistered) {
+        lost.filter(KeptFiles::isLarge)
                 .collect(Collectors.groupingBy(Kept::sha256, Collectors.mapping(Kept::inode, Collectors.toSet())))
                 .forEach((sha256, inodes) -> withContent(sha256)
-                        .filter(other -> inodes.contains(other.inode) && !isRegistered.test(other))
-                        .forEach(other -> other.isStale = true));
+                        .filter(other -> inodes.contains(other.inode()) && !isRegistered.test(other))
+                        .forEach(other -> update(other.name(), Kept::stale)));
+    }
+
+    // Publishing. The publisher has one use of each name.
+
+    /** A durable copy in {@code partial/} that takes the place of a claimed file on a disk without hard links. */
+    record Spare(String name, FileStamp stamp) {}
+
+    private boolean isClaimed(@Nullable Kept file) {
+        return file != null && (file.claims().uses() > 1 || file.claims().round() >= round.getAsLong());
+    }
+
+    /** Returns true if {@link #publish} needs a {@link Spare}. */
+    boolean needsSpare(String name) throws StorageException {
+        if (hasLinks || !isClaimed(get(name))) {
+            return false;
+        }
+        String probe = partials.beginCopy();
+        try {
+            disk.link(Names.inKept(name), Names.inPartial(probe));
+            hasLinks = true;
+            return false;
+        } catch (StorageException e) {
+            return e.kind() == StorageException.Kind.NO_LINKS;
+        } finally {
+            partials.end(probe);
+            disk.delete(Names.inPartial(probe));
+        }
+    }
+
+    /**
+     * Gives the file its path: by a hard link if its name is claimed, and otherwise by a rename.
+     *
+     * @param replaces true if the path has a file
+     */
+    void publish(PublishedFile file, boolean replaces, @Nullable Spare spare) throws StorageException {
+        String name = Names.of(file.entry());
+        String from = Names.inKept(name);
+        locked(name, known -> {
+            try {
+                if (spare == null && isClaimed(known) && linkOut(name, file, replaces)) {
+                    return true;
+                }
+                rename(from, file.path().value(), file.stamp());
+            } catch (StorageException e) {
+                if (disk.stat(from) == null) {
+                    update(name, Kept::withoutFile); // an operator has deleted the file, so it must be fetched again
+                }
+                throw e;
+            }
+            boolean hasSpare = spare != null && moveSpare(spare, from);
+            published(
+                    name,
+                    now -> spare != null && hasSpare
+                            ? now.withFile(now.path(), spare.stamp(), Trust.STALE, false)
+                            : now.withoutFile());
+            return true;
+        });
+    }
+
+    /** Returns false if the file cannot be linked. */
+    private boolean linkOut(String name, PublishedFile file, boolean replaces) throws StorageException {
+        String target = file.path().value();
+        // First, because a link may take effect despite an error.
+        update(
+                name,
+                known -> known.withFile(file.path(), known.seen(), known.trust(), true)
+                        .with(known.sharing()));
+        try {
+            if (replaces) {
+                linkOver(Names.inKept(name), target, file.stamp());
+            } else {
+                disk.link(Names.inKept(name), target);
+            }
+        } catch (StorageException e) {
+            if (e.kind() == StorageException.Kind.NO_LINKS) {
+                hasLinks = false;
+                return false;
+            }
+            if (!has(target, file.stamp())) {
+                throw e;
+            }
+        } finally {
+            claim(name, claims -> claims.withUnsyncedLink(lastLink.incrementAndGet()));
+        }
+        published(name, Kept::stale);
+        return true;
+    }
+
+    /** The path has its file, so a failure only leaves the claims with that file. */
+    private boolean moveSpare(Spare spare, String to) {
+        try {
+            rename(Names.inPartial(spare.name()), to, spare.stamp());
+            changes.incrementAndGet();
+            sync();
+            return true;
+        } catch (StorageException e) {
+            disk.deleteAfter(e, to);
+            return false;
+        }
+    }
+
+    /** Records that the path has the content of this name. The publisher reports that to the puller, so the watcher is not called. */
+    void published(String name, UnaryOperator<Kept> change) {
+        update(
+                name,
+                file -> change.apply(file.with(Sharing.NONE)
+                        .with(file.claims().expected(false).registered(null))),
+                (path, is) -> {});
     }
 
     // Removing files.
 
-    /** Moves the file to its published path. */
-    void publish(String name, PublishedFile file) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            String from = Names.inKept(name);
-            try {
-                rename(from, file.path().value(), file.stamp());
-            } catch (StorageException e) {
-                if (disk.stat(from) == null) {
-                    remove(name); // an operator has deleted the file, so it must be fetched again
-                }
-                throw e;
-            }
-            remove(name);
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** Deletes a file that also has a published path. */
-    void drop(Kept file) throws StorageException {
-        Lock lock = lock(file.name);
-        try {
-            delete(file);
-        } finally {
-            lock.unlock();
-        }
-    }
-
     /**
-     * Deletes a file whose bytes are gone or do not match its name. Returns false instead if an intact copy has replaced it.
+     * Deletes a file whose bytes are gone or do not match its name, whoever claims it. Returns false instead if another file has replaced it.
      *
-     * @param before the result of {@link Kept#stamp} before the file was opened
+     * @param before the record from before the file was opened
      */
-    boolean dropUnlessReplaced(Kept file, @Nullable FileStamp before) throws StorageException {
-        Lock lock = lock(file.name);
-        try {
-            if (isReplaced(file, before)) {
+    boolean dropDamaged(Kept before) throws StorageException {
+        return locked(before.name(), file -> {
+            if (file != null && isReplaced(file, before)) {
                 return false;
             }
-            delete(file);
+            doubt(before.name());
+            disk.delete(before.place());
+            update(before.name(), Kept::withoutFile);
             return true;
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** Requires the lock. */
-    private void delete(Kept file) throws StorageException {
-        if (files.get(file.name) == file) {
-            disk.delete(file.place());
-            remove(file.name);
-        }
+        });
     }
 
     /**
-     * Deletes the file if this process does not use it, its last promise was before round {@code before}, and {@code may}
-     * returns true.
+     * Deletes the file if {@code may} accepts its current record.
      *
      * @param trash if not null, the file is renamed to this place
      * @return true if the file has left {@code kept/}
      */
-    boolean removeIfUnused(Kept file, long before, BooleanSupplier may, @Nullable String trash)
-            throws StorageException {
-        Lock lock = lock(file.name);
-        try {
-            if (!isFree(file, before) || !may.getAsBoolean()) {
+    boolean removeIf(String name, Predicate<Kept> may, @Nullable String trash) throws StorageException {
+        return locked(name, file -> {
+            // The second read finds a claim that the log has added while the manifest was read.
+            if (file == null || !may.test(file) || !file.equals(get(name))) {
                 return false;
             }
             if (trash == null || disk.isFree(file.place())) {
@@ -687,35 +694,14 @@ final class KeptFiles {
             } else {
                 disk.rename(file.place(), trash);
             }
-            remove(file.name);
+            update(
+                    name,
+                    now -> now.with(
+                                    Objects.equals(now.removed(), file.removed())
+                                            ? now.claims().withRemoved(null)
+                                            : now.claims())
+                            .withoutFile());
             return true;
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** Returns true if this process does not use the file, and its last promise was before round {@code before}. */
-    boolean isUnused(Kept file, long before) {
-        Lock lock = lock(file.name);
-        try {
-            return isFree(file, before);
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    /** Requires the lock. */
-    private boolean isFree(Kept file, long before) {
-        return !uses.containsKey(file.name) && file.round < before && files.get(file.name) == file;
-    }
-
-    /** Returns true if this node promised the file in round {@code since} or later. */
-    boolean isPromised(Kept file, long since) {
-        Lock lock = lock(file.name);
-        try {
-            return file.round >= since;
-        } finally {
-            lock.unlock();
-        }
+        });
     }
 }

@@ -7,6 +7,7 @@ import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.trash.TrashLimits;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -15,6 +16,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -104,8 +106,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     void trust() throws StorageException;
 
     /**
-     * Opens the partial file of {@code entry} to receive the missing bytes, and reserves space for it. Deletes kept files if
-     * there is not enough space. No byte is missing if this node has a content above 1 MiB under another path, or has its parts; the call
+     * Opens the partial file of {@code entry} to receive the missing bytes, and reserves space for it; see {@link FreeSpace}.
+     * No byte is missing if this node has a content above 1 MiB under another path, or has its parts; the call
      * may then take as long as a local copy.
      *
      * @throws StorageException with {@link StorageException.Kind#NO_ROOM} if the file does not fit
@@ -158,7 +160,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Like {@link #isKept}, but false for a deleted or replaced file, which {@link #receive} must hash before it is published again. */
     boolean isPublishable(FileEntry entry);
 
-    /** Moves kept files to their paths in one step. The paths must differ. Checks the manifest again for each file. */
+    /** Gives kept files their paths in one step. The paths must differ. Checks the manifest again for each file. */
     Changed publish(List<FileEntry> files);
 
     /**
@@ -178,11 +180,13 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Removal> remove(List<FilePath> paths) throws StorageException, InterruptedException;
 
     /**
-     * Tells the store that a change has removed these entries and registered {@code puts}. If this node keeps their bytes but has not published them, for
-     * example because it was down, they can be restored for a while like removed files. Never blocks: the thread that applies the log
-     * calls this method.
+     * Tells the store that a change has deleted or replaced these entries, and has registered {@code puts}. The store decides here which files a
+     * user has lost, whether or not this node has published them. Never blocks: the thread that applies the log calls this method.
      */
     void deregistered(List<FileEntry> entries, List<FileEntry> puts);
+
+    /** Like {@link #deregistered}, for the difference between the published files and a manifest whose changes were not announced. From memory. */
+    void compared(List<FileEntry> gone, List<FileEntry> arrived);
 
     /** Tells the store the new attributes of a file, for a later restore. Never blocks. */
     void attributesChanged(FileEntry entry);
@@ -201,6 +205,12 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * that of the disk, and {@code watcher} must not block or do I/O.
      */
     void watchSwitches(Consumer<Switched> watcher);
+
+    /**
+     * Tells {@code watcher} each time that a kept file of a path becomes {@linkplain #isPublishable publishable}, or ceases to be so without being
+     * published. It must not block or do I/O.
+     */
+    void watchKept(BiConsumer<FilePath, Boolean> watcher);
 
     // Views.
 

@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -27,6 +28,15 @@ public interface PendingFile extends AutoCloseable {
      * only be closed. Has no effect after the first success.
      */
     default void sync() throws StorageException {}
+
+    /**
+     * Throws if another program has written into the bytes, which is possible once they have a path. Call this before each proposal. Stats
+     * the file only if it has another name.
+     */
+    default void requireIntact() throws StorageException {}
+
+    /** Tells the store the entry of these bytes, which it misses if this node learns the outcome from a snapshot. Call this before {@link #close}. */
+    default void registered(FileEntry entry) {}
 
     /**
      * Releases the file. Call this when the outcome of the registration is known. The bytes are deleted if no log entry can

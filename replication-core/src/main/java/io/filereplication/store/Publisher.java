@@ -9,7 +9,6 @@ import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Changed;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Presence;
@@ -36,7 +35,7 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Moves kept files to their paths and removes the files of other paths. Thread-safe. One {@link Switch} runs at a time. */
+/** Gives kept files their paths, and removes the files of other paths. Thread-safe. One {@link Switch} runs at a time. */
 final class Publisher {
     private static final Logger LOG = LoggerFactory.getLogger(Publisher.class);
 
@@ -119,7 +118,7 @@ final class Publisher {
         try {
             entries.forEach(entry -> files.add(new Publishing(entry)));
             for (Publishing file : files) {
-                file.recogniseOldFiles();
+                file.prepare();
             }
             for (FilePath path : removed) {
                 identify(path);
@@ -142,11 +141,20 @@ final class Publisher {
             files.forEach(Publishing::close);
         }
         List<Outcome> outcomes = files.stream().map(Publishing::outcome).toList();
+        if (outcomes.stream()
+                .map(Outcome::failure)
+                .anyMatch(e -> e != null && e.kind() == StorageException.Kind.NO_ROOM)) {
+            try {
+                parts.space().afterFailedSwitch();
+            } catch (StorageException e) {
+                LOG.debug("No space could be freed for a switch", e);
+            }
+        }
         return new Changed(outcomes, lost == null ? List.of() : lost, lost != null);
     }
 
     /** Selects the files that are still registered and can be published now. */
-    private List<Publishing> choose(List<Publishing> files) {
+    private List<Publishing> choose(List<Publishing> files) throws StorageException {
         Map<FilePath, Publishing> chosen = new LinkedHashMap<>();
         for (Publishing file : files) {
             file.readStamp();
@@ -189,7 +197,7 @@ final class Publisher {
             }
             try {
                 Switch.Given next =
-                        new Switch.Given(new PublishedFile(newest(file.entry), file.shownStamp(), false), file.name);
+                        new Switch.Given(new PublishedFile(newest(file.entry), file.shownStamp(), false), file.spare);
                 names.give(next, true, path -> !taken.isEmpty() && manifest.get(path) == null);
                 given.put(file, next);
             } catch (StorageException e) {
@@ -241,14 +249,14 @@ final class Publisher {
             }
             FilePath path = file.entry.path();
             long inode = Objects.requireNonNull(file.stamp).inode();
-            Kept bytes = Objects.requireNonNull(file.bytes);
+            Kept bytes = Objects.requireNonNullElse(kept.get(file.name), Kept.vacant(file.name));
             boolean isShared = !inodes.add(inode)
                     || reuse.mayHaveUnknownPath(bytes)
                     || reuse.isPublishedElsewhere(
                             path, file.entry.sha256(), inode, other -> !losing.contains(other.path()));
             // An operator may register files in place that are hard links to each other.
             if (isShared && !reuse.isAt(path, inode)) {
-                bytes.sharing(KeptFiles.Sharing.REJECTED);
+                kept.update(file.name, now -> now.with(Kept.Sharing.REJECTED));
                 file.outcome = Outcome.of(Result.POSTPONED);
             }
         }
@@ -280,7 +288,7 @@ final class Publisher {
     private List<PublishedFile> run(Switch names, List<FilePath> taken) throws StorageException {
         List<PublishedFile> removed;
         try {
-            removed = names.run(parts.now(), manifest.appliedIndex());
+            removed = names.run(parts.now(), manifest.appliedIndex(), parts.losses());
         } catch (StorageException e) {
             taken.forEach(path -> noteRemoval(path, e));
             throw e;
@@ -419,6 +427,8 @@ final class Publisher {
         final String name;
         private final @Nullable Kept bytes;
         private @Nullable FileStamp stamp;
+        private @Nullable String spareName;
+        private KeptFiles.@Nullable Spare spare;
 
         @Nullable
         Outcome outcome;
@@ -430,14 +440,15 @@ final class Publisher {
         }
 
         /** Requires the lock of the switch, because verified bytes replace a kept file under that lock. */
-        void readStamp() {
-            stamp = bytes == null ? null : bytes.stamp();
+        void readStamp() throws StorageException {
+            Kept now = bytes == null ? null : kept.get(name);
+            stamp = now == null ? null : now.isLinked() ? kept.stat(name) : now.stamp();
         }
 
         /** Stats the kept file. Otherwise a switch would notice that it was deleted only after changing the other paths. */
         void statKeptFile() throws StorageException {
             // A copy may have replaced a hard link since this object was created.
-            stamp = kept.isStillIntact(name) && bytes != null ? bytes.stamp() : null;
+            stamp = bytes == null ? null : kept.stat(name);
         }
 
         /** Returns true if the file can be published. If its bytes are not kept here, marks the file as failed. */
@@ -449,15 +460,35 @@ final class Publisher {
             return outcome == null;
         }
 
-        /** Identifies the files that will lose their path, to distinguish this node's files from those of other programs. */
-        void recogniseOldFiles() throws InterruptedException {
+        /** Identifies the files that will lose their path, to distinguish this node's files from those of other programs. May take as long as a copy. */
+        void prepare() throws InterruptedException {
             try {
                 contents.recognise(journal.get(entry.path()));
                 for (PublishedFile other : journal.inTheWayOf(entry.path())) {
                     contents.recognise(other);
                 }
+                if (bytes != null && kept.needsSpare(name) && !isHere(entry) && foreign.stampOf(entry) == null) {
+                    copySpare();
+                }
             } catch (StorageException e) {
                 outcome = Outcome.failed(e);
+            }
+        }
+
+        private void copySpare() throws StorageException {
+            if (!parts.space().has(entry.sizeBytes())) {
+                parts.collector().hurry(); // the file needs no copy once its promise has ended
+                throw new StorageException(
+                        StorageException.Kind.NO_ROOM,
+                        "No room for the second copy that " + entry.path()
+                                + " needs for a moment on a disk without hard links");
+            }
+            spareName = parts.partials().beginCopy();
+            try (Disk.Reader in = disk.read(Names.inKept(name))) {
+                spare = new KeptFiles.Spare(spareName, contents.copy(in, spareName, entry.path(), entry.sha256()));
+            } catch (StorageException e) {
+                kept.doubt(name);
+                throw e;
             }
         }
 
@@ -474,8 +505,18 @@ final class Publisher {
             return outcome == null ? Outcome.of(Result.NOT_BEGUN) : outcome;
         }
 
+        private boolean isAtPath() {
+            return outcome().result() == Result.PUBLISHED || outcome().result() == Result.ALREADY_HERE;
+        }
+
         void close() {
-            if (bytes != null) {
+            if (spareName != null) {
+                parts.partials().end(spareName);
+                disk.deleteAfter(new StorageException("The next scan deletes the copy"), Names.inPartial(spareName));
+            }
+            if (bytes != null && isAtPath()) {
+                parts.collector().release(bytes);
+            } else if (bytes != null) {
                 kept.release(bytes);
             }
         }

@@ -19,7 +19,6 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Placed;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -129,15 +128,15 @@ final class Puts {
 
         Putting(FilePath path, long sizeHint) throws StorageException {
             this.path = path;
-            this.reserved = parts.reserve(sizeHint);
-            collector.begin(name);
+            this.reserved = parts.space().reserve(sizeHint);
+            parts.partials().begin(name);
             Disk.Writer opened = null;
             try {
-                opened = parts.writeback().write(Names.inPartial(name));
+                opened = reserved.create(() -> parts.writeback().write(Names.inPartial(name)));
             } finally {
                 if (opened == null) {
                     reserved.close();
-                    collector.written(name);
+                    parts.partials().end(name);
                 }
             }
             this.out = opened;
@@ -148,7 +147,7 @@ final class Puts {
             if (ended) {
                 throw new IllegalStateException("The put of " + path + " has ended");
             }
-            parts.use(reserved, bytes.remaining());
+            reserved.use(bytes.remaining());
             ByteBuffer toHash = bytes.duplicate();
             out.write(bytes, out.length());
             while (toHash.hasRemaining()) {
@@ -233,7 +232,7 @@ final class Puts {
         } catch (StorageException e) {
             log.failure(LOG, "cannot delete the bytes of an abandoned put; the next start deletes them", e);
         } finally {
-            collector.written(name);
+            parts.partials().end(name);
             puts.decrementAndGet();
         }
     }
@@ -286,7 +285,7 @@ final class Puts {
                 out.close();
                 // If the path has a damaged file of this content, its pull publishes these bytes instead.
                 var unused = contents.rehashPublished(path, sha256(), Contents.NO_PROGRESS);
-                digests.save(content);
+                parts.saveDigests(content);
                 Kept file = reuse.keepVerified(name, keptName, path, stamp);
                 synced = new Durable(file, path, sha256(), sizeBytes());
                 nameChange = kept.lastChange();
@@ -296,7 +295,7 @@ final class Puts {
             }
             isOver = true;
             undurable.remove(keptName, this);
-            collector.written(name);
+            parts.partials().end(name);
             return true;
         }
 
@@ -311,6 +310,19 @@ final class Puts {
                 fail(e);
                 throw e;
             }
+        }
+
+        @Override
+        public void requireIntact() throws StorageException {
+            PendingFile file = synced;
+            if (file != null) {
+                file.requireIntact();
+            }
+        }
+
+        @Override
+        public void registered(FileEntry entry) {
+            parts.losses().registered(entry);
         }
 
         /** Deletes the bytes. A second fsync would succeed although the first one lost bytes. */
@@ -364,6 +376,30 @@ final class Puts {
         }
 
         @Override
+        public void requireIntact() throws StorageException {
+            Kept now = kept.get(file.name());
+            // Without hard links, a switch may have taken the file before this put claimed it.
+            PublishedFile published = now == null ? parts.journal().get(path) : null;
+            boolean isIntact = now == null
+                    ? published != null
+                            && published.entry().sha256().equals(sha256)
+                            && contents.lookUp(published.entry()) == LocalFiles.Presence.HERE
+                    : (now.isLinked() ? kept.stat(now.name()) : now.stamp()) != null
+                            || contents.digestsOf(now, path, sha256) != null;
+            if (!isIntact) {
+                throw new StorageException(
+                        StorageException.Kind.CHANGED,
+                        "Another program has changed " + path
+                                + " on this node before the change was committed: put the file again");
+            }
+        }
+
+        @Override
+        public void registered(FileEntry entry) {
+            parts.losses().registered(entry);
+        }
+
+        @Override
         public void close() {
             synchronized (this) {
                 if (closed) {
@@ -372,8 +408,7 @@ final class Puts {
                 closed = true;
             }
             puts.decrementAndGet();
-            kept.release(file);
-            collector.tryDelete(file.name());
+            collector.release(file);
         }
     }
 
@@ -515,7 +550,7 @@ final class Puts {
                     || (!isLinked && (seen == null || !seen.stamp().equals(hashed.stamp())))) {
                 throw changed();
             }
-            digests.save(hashed.digests());
+            parts.saveDigests(hashed.digests());
             Kept file = hasFailedSync ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
             result = new Durable(file, path, content, hashed.digests().sizeBytes());
         }
@@ -538,7 +573,7 @@ final class Puts {
 
     private Kept linkOrCopy(FilePath path, String name, FileStamp stamp, Sha256 content) throws StorageException {
         try {
-            return kept.link(path.value(), name, stamp, path, true, false);
+            return kept.link(path.value(), name, stamp, path, Kept.Trust.VERIFIED);
         } catch (StorageException e) {
             if (e.kind() != StorageException.Kind.NO_LINKS) {
                 throw e;
@@ -556,13 +591,13 @@ final class Puts {
     @Nullable
     PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
         boolean mayWait = ContentIndex.covers(source.sizeBytes())
-                && parts.reservations().missing(kept.undecidedBytes() + source.sizeBytes()) <= 0;
-        return mayWait ? keepLinked(source, target, KeptFiles.Sharing.UNDECIDED) : null;
+                && parts.space().has(kept.undecidedBytes() + source.sizeBytes());
+        return mayWait ? keepLinked(source, target, Kept.Sharing.UNDECIDED) : null;
     }
 
     /** See {@link LocalFiles#keepLinked}. */
     @Nullable
-    PendingFile keepLinked(FileEntry source, FilePath target, KeptFiles.Sharing sharing) throws StorageException {
+    PendingFile keepLinked(FileEntry source, FilePath target, Kept.Sharing sharing) throws StorageException {
         beginPut(maxPuts);
         Kept file = null;
         PendingFile result = null;
@@ -608,7 +643,7 @@ final class Puts {
             file = reuse.takeBack(deleted);
             PrefixDigests found = file == null ? null : contents.digestsOf(file, entry.path(), entry.sha256());
             // The promise also protects the bytes if this process ends.
-            content = kept.promise(name) == KeptFiles.NEVER ? null : found;
+            content = kept.promise(name) == Kept.NEVER ? null : found;
         } finally {
             if (content == null) {
                 puts.decrementAndGet();

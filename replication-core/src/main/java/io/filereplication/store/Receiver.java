@@ -6,12 +6,11 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
-import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.PartialFiles;
-import io.filereplication.store.KeptFiles.Kept;
+import io.filereplication.disk.SpaceReservations.Reservation;
 import io.filereplication.store.LocalFiles.Whole;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -37,8 +36,6 @@ final class Receiver {
     private final StoreParts parts;
     private final Disk disk;
     private final KeptFiles kept;
-    private final DigestStore digests;
-    private final Collector collector;
     private final Contents contents;
     private final Reuse reuse;
     private final PartialFiles partials;
@@ -49,8 +46,6 @@ final class Receiver {
         this.parts = parts;
         this.disk = parts.disk();
         this.kept = parts.kept();
-        this.digests = parts.digests();
-        this.collector = parts.collector();
         this.contents = contents;
         this.reuse = reuse;
         this.partials = new PartialFiles(
@@ -75,12 +70,12 @@ final class Receiver {
                     disk.rename(Names.inPartial(Names.of(prefetched.entry())), Names.inPartial(name));
                     prefetched.close();
                 }
-                file = open(entry, name, bytesToReserve(entry, name));
+                file = open(entry, name, parts.space().reserve(bytesToReserve(entry, name)));
             }
             return file;
         } finally {
             if (file == null) {
-                collector.written(name);
+                parts.partials().end(name);
             }
         }
     }
@@ -100,11 +95,11 @@ final class Receiver {
         PartialFile file = null;
         try {
             disk.delete(Names.inPartial(name)); // an earlier process may have left it
-            file = open(upload, name, 0);
+            file = open(upload, name, parts.space().reserveFree());
             return file;
         } finally {
             if (file == null) {
-                collector.written(name);
+                parts.partials().end(name);
             }
         }
     }
@@ -112,17 +107,17 @@ final class Receiver {
     /** Protects the entry's partial file from other threads, and returns its name. */
     private String begin(FileEntry entry) throws StorageException {
         String name = Names.of(entry);
-        if (!collector.begin(name)) {
+        if (!parts.partials().begin(name)) {
             throw new StorageException(StorageException.Kind.BUSY, entry.version() + " is being received already");
         }
         return name;
     }
 
-    /** Reserves first, so that a rejected file leaves no trace. */
-    private PartialFile open(FileEntry entry, String name, long missingBytes) throws StorageException {
-        PartialFiles.Open open = partials.open(entry, name, parts.reserve(missingBytes), () -> {
+    /** The caller reserves first, so that a rejected file leaves no trace. */
+    private PartialFile open(FileEntry entry, String name, Reservation space) throws StorageException {
+        PartialFiles.Open open = partials.open(entry, name, space, () -> {
             receiving.remove(name);
-            collector.written(name);
+            parts.partials().end(name);
         });
         receiving.put(name, open);
         return open;
@@ -152,8 +147,8 @@ final class Receiver {
         }
         KeptCopy copy = null;
         try {
-            PrefixDigests content = found.isStale()
-                    ? contents.rehash(found, entry.path(), entry.sha256(), Contents.NO_PROGRESS)
+            PrefixDigests content = found.trust() != Kept.Trust.VERIFIED
+                    ? contents.hash(found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, Contents.NO_PROGRESS)
                     : contents.digestsOf(found, entry.path(), entry.sha256());
             if (content != null && reuse.separate(entry, found)) {
                 copy = new KeptCopy(entry, found, content);
@@ -236,7 +231,7 @@ final class Receiver {
             String name = Names.of(partial.entry());
             try {
                 partial.commit(content, stamp -> {
-                    digests.save(content);
+                    parts.saveDigests(content);
                     added = reuse.keepVerified(name, name, partial.entry().path(), stamp);
                 });
             } catch (StorageException e) {
@@ -272,7 +267,8 @@ final class Receiver {
         }
 
         void requireTrusted() throws StorageException {
-            if (file.stamp() == null) {
+            Kept now = kept.get(file.name());
+            if (now == null || now.stamp() == null) {
                 throw new StorageException(
                         "The kept copy of " + entry.version() + " may be corrupt and will be hashed again");
             }
@@ -323,7 +319,7 @@ final class Receiver {
             if (isOpen) {
                 isOpen = false;
                 kept.release(file);
-                collector.written(Names.of(entry));
+                parts.partials().end(Names.of(entry));
             }
         }
 

@@ -11,12 +11,14 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.Records;
 import io.filereplication.disk.SpaceReservations;
-import io.filereplication.store.KeptFiles.Kept;
-import io.filereplication.store.KeptFiles.Sharing;
+import io.filereplication.store.Kept.Sharing;
+import io.filereplication.store.Kept.Trust;
 import io.filereplication.store.Recipe.Part;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
+import io.filereplication.trash.Trash;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -40,7 +42,7 @@ import org.slf4j.LoggerFactory;
  *
  * <pre>
  *   hold b      a has the content, so kept/b becomes a hard link to a. This node does not know yet what happens to a.
- *   move        a loses its file, so the switch renames kept/b to b. No byte is read or written.
+ *   move        a loses its file, so the switch gives kept/b the path b. No byte is read or written.
  *   copy        a stays, so a verified copy replaces kept/b before the switch.
  * </pre>
  *
@@ -94,7 +96,7 @@ final class Reuse {
     void start() {
         Set<Long> inodes = new HashSet<>();
         Set<Long> known = new HashSet<>();
-        for (Kept file : kept.all()) {
+        for (Kept file : kept.all().toList()) {
             if (ContentIndex.covers(file.sizeBytes()) && !file.isForeign()) {
                 boolean isKnown = file.path() != null || journal.hasInode(file.sha256(), file.inode());
                 (isKnown ? known : inodes).add(file.inode());
@@ -196,7 +198,9 @@ final class Reuse {
     private boolean isRegistered(Kept file) {
         FilePath path = file.path();
         FileEntry registered = path == null ? null : parts.manifest().get(path);
-        return registered != null && !file.isStale() && registered.sha256().equals(file.sha256());
+        return registered != null
+                && file.trust() == Trust.VERIFIED
+                && registered.sha256().equals(file.sha256());
     }
 
     private @Nullable Kept link(Part content, FilePath path, Sharing sharing, Predicate<Kept> counts)
@@ -273,7 +277,9 @@ final class Reuse {
                     LOG.debug("{} cannot be linked", place.onDisk(), e);
                 } else if (e.kind() == StorageException.Kind.NO_LINKS) {
                     found = kept.adopt(place.onDisk(), place.name(), entry.path(), true);
-                    journal.removed().putIfAbsent(place.name(), new Removed(restored, true, 0));
+                    Removed lost = new Removed(restored, true);
+                    kept.claim(place.name(), claims -> claims.withRemoved(lost));
+                    journal.writeLater(lost);
                     parts.trash().renamed(place);
                 } else {
                     throw e;
@@ -295,7 +301,8 @@ final class Reuse {
             throws StorageException {
         boolean isIntact = false;
         try {
-            isIntact = file != null && contents.rehash(file, entry.path(), entry.sha256(), progress) != null;
+            isIntact =
+                    file != null && contents.hash(file, entry.path(), entry.sha256(), Trust.VERIFIED, progress) != null;
             return isIntact ? file : null;
         } finally {
             if (file != null && !isIntact) {
@@ -313,8 +320,12 @@ final class Reuse {
             try {
                 if (path != null
                         && file != null
-                        && contents.digestsOf(file, path, entry.sha256(), true, progress) != null) {
-                    return link(whole(entry), entry.path(), Sharing.UNDECIDED, file::equals);
+                        && contents.hash(file, path, entry.sha256(), Trust.STALE, progress) != null) {
+                    return link(
+                            whole(entry),
+                            entry.path(),
+                            Sharing.UNDECIDED,
+                            other -> other.name().equals(file.name()));
                 }
             } catch (StorageException e) {
                 if (e.kind() == StorageException.Kind.INTERRUPTED) {
@@ -343,12 +354,12 @@ final class Reuse {
                 break;
             }
             try {
-                if (contents.rehash(file, entry.path(), entry.sha256(), progress) != null) {
-                    return kept.promise(file.name()) != KeptFiles.NEVER;
+                if (contents.hash(file, entry.path(), entry.sha256(), Trust.VERIFIED, progress) != null) {
+                    return kept.promise(file.name()) != Kept.NEVER;
                 }
             } catch (StorageException e) {
                 kept.doubt(file.name());
-                contents.doubt(entry.sha256(), new FileStamp(file.sizeBytes(), file.modifiedNanos(), file.inode()));
+                contents.doubt(entry.sha256(), file.seen());
                 throw e;
             } finally {
                 kept.release(file);
@@ -359,7 +370,7 @@ final class Reuse {
             linked = takeFromTrash(entry, null, progress);
         }
         try {
-            return linked != null && kept.promise(linked.name()) != KeptFiles.NEVER;
+            return linked != null && kept.promise(linked.name()) != Kept.NEVER;
         } finally {
             if (linked != null) {
                 kept.release(linked);
@@ -373,15 +384,16 @@ final class Reuse {
      *
      * @return false if the file turned out to be damaged
      */
-    boolean separate(FileEntry entry, Kept file) throws StorageException {
-        if (!ContentIndex.covers(entry.sizeBytes())) {
-            return true;
+    boolean separate(FileEntry entry, Kept used) throws StorageException {
+        Kept file = kept.get(used.name());
+        if (file == null || !ContentIndex.covers(entry.sizeBytes())) {
+            return file != null;
         }
         if (file.sharing() != Sharing.REJECTED && claim(entry, file)) {
             return true;
         }
         // If the copy fails, the next attempt decides again: the other path may be gone by then.
-        file.sharing(Sharing.UNDECIDED);
+        kept.update(file.name(), now -> now.with(Sharing.UNDECIDED));
         if (build(entry, List.of(whole(entry)))) {
             return true;
         }
@@ -398,7 +410,7 @@ final class Reuse {
         claiming.lock();
         try {
             Set<Long> claimed = kept.withContent(entry.sha256())
-                    .filter(other -> !other.equals(file) && other.sharing() == Sharing.CLAIMED)
+                    .filter(other -> !other.name().equals(file.name()) && other.sharing() == Sharing.CLAIMED)
                     .map(Kept::inode)
                     .collect(Collectors.toSet());
             boolean isClaimed = isFree(entry, file.inode(), claimed) || isAt(entry.path(), file.inode());
@@ -407,7 +419,7 @@ final class Reuse {
                 isClaimed = isFree(entry, source.stamp().inode(), claimed) && relink(entry, source);
             }
             if (isClaimed) {
-                file.sharing(Sharing.CLAIMED);
+                kept.update(file.name(), now -> now.with(Sharing.CLAIMED));
             }
             return isClaimed;
         } finally {
@@ -431,21 +443,20 @@ final class Reuse {
     /** Replaces the kept file of {@code entry} by a hard link to {@code source}, in one step. Returns false if that is not possible. */
     private boolean relink(FileEntry entry, Source source) throws StorageException {
         // Not the entry's partial file, into which a fetch may write.
-        String link = contents.newCopyName();
-        parts.collector().begin(link);
+        String link = parts.partials().beginCopy();
         try {
             disk.link(source.place(), Names.inPartial(link));
             Seen seen = disk.stat(Names.inPartial(link));
             if (seen == null || !seen.stamp().equals(source.stamp())) {
                 return false;
             }
-            kept.release(replace(link, Names.of(entry), entry.path(), source.stamp()));
+            kept.release(replace(link, Names.of(entry), entry.path(), source.stamp(), true));
             return true;
         } catch (StorageException e) {
             LOG.debug("{} cannot be linked for {}", source.place(), entry.path(), e);
             return false;
         } finally {
-            parts.collector().written(link);
+            parts.partials().end(link);
             disk.delete(Names.inPartial(link));
         }
     }
@@ -471,8 +482,8 @@ final class Reuse {
         String name = Names.of(entry);
         boolean isKept = false;
         disk.delete(Names.inPartial(name));
-        try (SpaceReservations.Reservation space = parts.reserve(entry.sizeBytes());
-                Disk.Writer out = parts.writeback().write(Names.inPartial(name))) {
+        try (SpaceReservations.Reservation space = parts.space().reserve(entry.sizeBytes());
+                Disk.Writer out = space.create(() -> parts.writeback().write(Names.inPartial(name)))) {
             Building building = new Building(space, out);
             for (Part part : list) {
                 if (part.sizeBytes() > 0 && !building.append(part, list.size() == 1)) {
@@ -489,8 +500,8 @@ final class Reuse {
             }
             building.flush();
             FileStamp stamp = out.sync();
-            parts.digests().save(building.hasher.digests());
-            kept.release(replace(name, name, entry.path(), stamp));
+            parts.saveDigests(building.hasher.digests());
+            kept.release(replace(name, name, entry.path(), stamp, false));
             isKept = true;
             return true;
         } finally {
@@ -602,14 +613,15 @@ final class Reuse {
     Kept keepVerified(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
         return kept.get(name) == null
                 ? kept.add(partialName, name, path, stamp)
-                : replace(partialName, name, path, stamp);
+                : replace(partialName, name, path, stamp, false);
     }
 
-    private Kept replace(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
+    private Kept replace(String partialName, String name, FilePath path, FileStamp stamp, boolean isLinked)
+            throws StorageException {
         // A running switch may have read the stamp of the older file.
         parts.switching().lock();
         try {
-            return kept.replace(partialName, name, path, stamp);
+            return kept.replace(partialName, name, path, stamp, isLinked);
         } finally {
             parts.switching().unlock();
         }
@@ -671,11 +683,7 @@ final class Reuse {
                 return List.of();
             }
             ByteBuffer bytes = ByteBuffer.allocate((int) in.stamp().sizeBytes());
-            int read = 0;
-            while (bytes.hasRemaining() && read >= 0) {
-                read = in.read(bytes, bytes.position());
-            }
-            return Recipe.parse(bytes.flip(), entry.sizeBytes());
+            return Records.fill(in, bytes, 0) ? Recipe.parse(bytes.flip(), entry.sizeBytes()) : List.of();
         }
     }
 }

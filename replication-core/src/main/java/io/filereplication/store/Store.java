@@ -19,12 +19,14 @@ import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.PartialFiles;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
-import io.filereplication.store.KeptFiles.Kept;
+import io.filereplication.trash.Trash;
+import io.filereplication.trash.TrashLimits;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -33,11 +35,12 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Lock;
+import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
-import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -51,12 +54,12 @@ import org.slf4j.LoggerFactory;
  *   metrics/2026-11-22.parquet       a published file; no other path has its inode
  *   .filereplication/journal-4       what was published and removed ({@link Journal})
  *   .filereplication/partial/NAME    a file that is being received or put
- *   .filereplication/kept/NAME       a complete file without a path ({@link KeptFiles})
+ *   .filereplication/kept/NAME       a complete file that a put, a promise or the trash claims ({@link KeptFiles})
  *   .filereplication/trash/17/NAME   a deleted or replaced file ({@link Trash})
  *   .filereplication/digests/SHA256  digests of each MiB of a larger file ({@link DigestStore})
  * </pre>
  *
- * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then moves it to its path. Only one
+ * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then gives it its path. Only one
  * switch runs at a time. Published and kept files are never modified.
  */
 public final class Store implements LocalFiles {
@@ -81,7 +84,7 @@ public final class Store implements LocalFiles {
     private final ManifestView manifest;
     private final Journal journal;
     private final KeptFiles kept;
-    private final DigestStore digests;
+    private final Losses losses;
     private final Collector collector;
     private final ForeignFiles foreign;
     private final NodeLog log;
@@ -94,6 +97,7 @@ public final class Store implements LocalFiles {
     private final Puts puts;
     private final ChangedAttributes attributes;
     private final long begunMillis;
+    private final AtomicBoolean isRecordDue = new AtomicBoolean();
     /** Names of the files that this process has published during {@link #distrust}. Their bytes may be old, but their entries are not. */
     private final Set<String> ofNewHistory = ConcurrentHashMap.newKeySet();
 
@@ -103,7 +107,7 @@ public final class Store implements LocalFiles {
         this.manifest = parts.manifest();
         this.journal = parts.journal();
         this.kept = parts.kept();
-        this.digests = parts.digests();
+        this.losses = parts.losses();
         this.collector = parts.collector();
         this.foreign = parts.foreign();
         this.log = parts.log();
@@ -157,21 +161,20 @@ public final class Store implements LocalFiles {
     private void start() throws StorageException {
         disk.sync(Names.KEPT);
         journal.syncDirectories();
-        kept.load(journal.removed());
+        kept.load();
         Switch.finish(disk, journal, kept, log);
         for (String name : disk.list(Names.PARTIAL)) {
             // A file with a second hard link is already kept or published, so it must not be written to.
             if (Names.isOwn(Names.PARTIAL, name)
                     && (name.startsWith(Puts.PUT)
-                            || name.startsWith(Contents.COPY)
+                            || name.startsWith(PartialNames.COPY)
                             || disk.hasSecondName(Names.inPartial(name)))) {
                 disk.delete(Names.inPartial(name));
             }
         }
-        journal.removed().keySet().removeIf(name -> kept.get(name) == null);
+        losses.load();
         parts.trash().load();
         reuse.start();
-        dropStrayDigests();
         nameForeignFiles();
     }
 
@@ -197,22 +200,6 @@ public final class Store implements LocalFiles {
                     foreign.size(),
                     foreign.stream().limit(MAX_NAMED).collect(Collectors.joining(", ")));
         }
-    }
-
-    private void dropStrayDigests() throws StorageException {
-        if (disk.list(Names.DIGESTS).isEmpty()) {
-            return;
-        }
-        Set<String> wanted = new HashSet<>();
-        for (PublishedFile file : journal.published().values()) {
-            if (file.entry().sizeBytes() > PrefixDigests.CHUNK_BYTES) {
-                wanted.add(file.entry().sha256().hex());
-            }
-        }
-        kept.all()
-                .forEach(file -> wanted.add(file.name()
-                        .substring(0, Math.min(2 * Sha256.BYTES, file.name().length()))));
-        digests.retainOnly(wanted);
     }
 
     // Published files.
@@ -265,10 +252,8 @@ public final class Store implements LocalFiles {
     public Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         OpenFile opened = puts.open(path, sha256, sizeBytes);
         if (opened == null) {
-            opened = openPublishedOrKept(path, sha256, sizeBytes);
-        }
-        if (opened == null) {
-            opened = openRenamed(path, sha256, sizeBytes);
+            Disk.Reader in = readPublishedOrKept(path, sha256, sizeBytes);
+            opened = opened(path, in != null ? in : readRenamed(path, sha256, sizeBytes), sha256);
         }
         if (opened != null) {
             return new Opening.Opened(opened);
@@ -294,8 +279,7 @@ public final class Store implements LocalFiles {
 
     /** A reader, or a peer that makes a view, may need a file long after it was replaced. */
     private @Nullable OpenBytes openTrash(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
-        Disk.Reader in = parts.trash().open(path, sha256, sizeBytes);
-        OpenBytes opened = in == null ? null : opened(path, in, in.stamp(), sha256);
+        OpenBytes opened = opened(path, parts.trash().open(path, sha256, sizeBytes), sha256);
         boolean isIntact = false;
         try {
             isIntact = opened != null
@@ -308,55 +292,56 @@ public final class Store implements LocalFiles {
         }
     }
 
-    private @Nullable OpenBytes openPublishedOrKept(FilePath path, Sha256 sha256, long sizeBytes)
+    private Disk.@Nullable Reader readPublishedOrKept(FilePath path, Sha256 sha256, long sizeBytes)
             throws StorageException {
-        OpenBytes published = openPublished(path, sha256, sizeBytes);
-        return published != null ? published : openKept(path, sha256, sizeBytes);
+        Disk.Reader published = readPublished(path, sha256, sizeBytes);
+        Kept file = published == null ? kept.get(Names.of(path, sha256)) : null;
+        return file == null || file.stamp() == null || file.sizeBytes() != sizeBytes
+                ? published
+                : read(file.place(), file.seen());
     }
 
     /**
      * Opens a kept file that was published, or replaced by its copy, during the first attempt. The disk has the new name before memory
      * has it, so this method waits for a rename that is still running.
      */
-    private @Nullable OpenBytes openRenamed(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+    private Disk.@Nullable Reader readRenamed(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         // The checks follow the order in which a file moves: kept, in a switch, published.
         Kept file = kept.get(Names.of(path, sha256));
         if ((file == null || file.stamp() == null) && !journal.isChanging(path)) {
-            return openPublished(path, sha256, sizeBytes);
+            return readPublished(path, sha256, sizeBytes);
         }
         switching.lock();
         try {
-            return openPublishedOrKept(path, sha256, sizeBytes);
+            return readPublishedOrKept(path, sha256, sizeBytes);
         } finally {
             switching.unlock();
         }
     }
 
-    private @Nullable OpenBytes openPublished(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+    private Disk.@Nullable Reader readPublished(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         PublishedFile file = journal.get(path);
-        if (file == null || file.isDoubted() || !file.entry().hasContent(sha256, sizeBytes)) {
-            return null;
-        }
-        return opened(path, disk.read(path.value()), file.stamp(), sha256);
+        return file == null || file.isDoubted() || !file.entry().hasContent(sha256, sizeBytes)
+                ? null
+                : read(path.value(), file.stamp());
     }
 
-    private @Nullable OpenBytes openKept(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
-        Kept file = kept.get(Names.of(path, sha256));
-        FileStamp stamp = file == null ? null : file.stamp();
-        if (file == null || stamp == null || stamp.sizeBytes() != sizeBytes) {
+    private Disk.@Nullable Reader read(String place, FileStamp stamp) throws StorageException {
+        Disk.Reader in = disk.read(place);
+        if (in != null && !in.stamp().equals(stamp)) {
+            in.close();
             return null;
         }
-        return opened(path, disk.read(file.place()), stamp, sha256);
+        return in;
     }
 
-    private @Nullable OpenBytes opened(FilePath path, Disk.@Nullable Reader in, FileStamp stamp, Sha256 sha256)
-            throws StorageException {
+    private @Nullable OpenBytes opened(FilePath path, Disk.@Nullable Reader in, Sha256 sha256) throws StorageException {
         if (in == null) {
             return null;
         }
         PrefixDigests prefixes = null;
         try {
-            prefixes = in.stamp().equals(stamp) ? digests.find(sha256, stamp.sizeBytes()) : null;
+            prefixes = contents.digestsOf(in, path, sha256);
             return prefixes == null ? null : new OpenBytes(path, prefixes, in);
         } finally {
             if (prefixes == null) {
@@ -496,7 +481,7 @@ public final class Store implements LocalFiles {
                                 .mapToLong(file ->
                                         TrashLimits.countedBytes(file.entry().sizeBytes()))
                                 .sum()
-                        <= parts.trash().status().maxBytes());
+                        <= parts.trash().maxBytes());
     }
 
     @Override
@@ -506,13 +491,13 @@ public final class Store implements LocalFiles {
         }
         Instant since = journal.distrustedAt();
         // Nothing leaves kept/ meanwhile.
-        return journal.removed().values().stream()
+        return losses.all()
                 .map(Removed::file)
-                .sorted(TrashListing.BY_PATH.thenComparing(DeletedFile::at))
+                .sorted(Comparator.comparing((DeletedFile file) -> file.entry().path())
+                        .thenComparing(DeletedFile::at))
                 .filter(file -> {
                     FileEntry registered = manifest.get(file.entry().path());
                     return registered != null
-                            && kept.get(Names.of(file.entry())) != null
                             && !registered.hasContentOf(file.entry())
                             && !ofNewHistory.contains(Names.of(file.entry()))
                             && (since == null || wasHereAt(since, file));
@@ -524,7 +509,7 @@ public final class Store implements LocalFiles {
     private boolean wasHereAt(Instant time, DeletedFile file) {
         Kept copy = kept.get(Names.of(file.entry()));
         return copy != null
-                && Instant.EPOCH.plusNanos(copy.modifiedNanos()).isBefore(time)
+                && Instant.EPOCH.plusNanos(copy.seen().modifiedNanos()).isBefore(time)
                 && !file.at().isBefore(time);
     }
 
@@ -548,7 +533,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public boolean hasSpace(long bytes) throws StorageException {
-        return parts.reservations().missing(bytes) <= 0;
+        return parts.space().has(bytes);
     }
 
     @Override
@@ -570,12 +555,9 @@ public final class Store implements LocalFiles {
     public List<Long> hold(List<FileEntry> files, boolean mayLink) throws StorageException {
         List<Long> rounds = new ArrayList<>(files.size());
         for (FileEntry file : files) {
-            // Read first: a file that loses its path after this moment is kept as if it had been promised in this round
-            // or later.
-            long before = manifest.round();
             long round = promise(file);
-            if (round < 0 && contents.lookUp(file) == Presence.HERE) {
-                round = before;
+            if (round < 0) {
+                round = promisePublished(file);
             }
             if (round < 0 && mayLink) {
                 round = linkAndPromise(file);
@@ -592,6 +574,26 @@ public final class Store implements LocalFiles {
     @Override
     public boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
         return reuse.rehash(entry, progress);
+    }
+
+    /** The promise gets a name of its own, because a program may replace the published file. */
+    private long promisePublished(FileEntry entry) throws StorageException {
+        // Read first: a file that loses its path after this moment is kept as if it had been promised in this round or
+        // later.
+        long before = manifest.round();
+        PublishedFile file = contents.lookUp(entry) == Presence.HERE ? journal.get(entry.path()) : null;
+        if (file == null || !file.has(entry)) {
+            return Kept.NEVER;
+        }
+        try {
+            collector.release(
+                    kept.link(entry.path().value(), Names.of(entry), file.stamp(), entry.path(), Kept.Trust.STALE));
+            return before;
+        } catch (StorageException e) {
+            // Without hard links, the promise relies on the path. Otherwise a switch has taken the file, or the disk
+            // has failed.
+            return e.kind() == StorageException.Kind.NO_LINKS ? before : Kept.NEVER;
+        }
     }
 
     private long linkAndPromise(FileEntry entry) throws StorageException {
@@ -628,7 +630,7 @@ public final class Store implements LocalFiles {
     @Override
     public boolean isPublishable(FileEntry entry) {
         Kept file = kept.get(Names.of(entry));
-        return file != null && !file.isStale() && isKept(file, entry);
+        return file != null && file.isPublishable() && isKept(file, entry);
     }
 
     @Override
@@ -659,35 +661,21 @@ public final class Store implements LocalFiles {
 
     @Override
     public void deregistered(List<FileEntry> entries, List<FileEntry> puts) {
-        // A published file is recorded when it loses its path.
-        List<FileEntry> unpublished = new ArrayList<>();
         for (FileEntry entry : entries) {
-            PublishedFile file = journal.get(entry.path());
-            if (file != null && file.isOlderThan(entry)) {
-                attributes.add(entry);
-            }
-            if (!journal.has(entry)) {
-                unpublished.add(entry);
-            }
-        }
-        List<DeletedFile> deleted = new ArrayList<>();
-        Predicate<FileEntry> isMoved = Moves.among(unpublished.isEmpty() ? List.of() : entries, puts);
-        for (FileEntry entry : unpublished) {
-            String name = Names.of(entry);
-            if (!journal.removed().containsKey(name)) {
+            if (!journal.has(entry) && manifest.get(entry.path()) == null) {
                 leftovers.add(entry, manifest.appliedIndex());
             }
-            if (kept.get(name) != null) {
-                DeletedFile known = new DeletedFile(entry, Instant.ofEpochMilli(parts.now()));
-                Removed removed = new Removed(known, !isMoved.test(entry), manifest.appliedIndex());
-                if (journal.removed().putIfAbsent(name, removed) == null) {
-                    deleted.add(known);
-                }
-            }
         }
-        if (!deleted.isEmpty()) {
-            parts.host().scheduler().executeSoon(() -> recordDeleted(deleted));
+        List<Kept> unpublished = losses.changed(entries, puts);
+        collector.removed(unpublished);
+        if (!unpublished.isEmpty() && isRecordDue.compareAndSet(false, true)) {
+            parts.host().scheduler().executeSoon(this::recordLosses);
         }
+    }
+
+    @Override
+    public void compared(List<FileEntry> gone, List<FileEntry> arrived) {
+        losses.compared(gone, arrived);
     }
 
     @Override
@@ -700,17 +688,20 @@ public final class Store implements LocalFiles {
         return leftovers.paths();
     }
 
-    private void recordDeleted(List<DeletedFile> files) {
+    /** A switch has often recorded them by now. */
+    private void recordLosses() {
         switching.lock();
         try {
-            kept.sync();
-            journal.deleted(files, parts.now(), manifest.appliedIndex());
+            isRecordDue.set(false);
+            if (journal.hasUnwritten()) {
+                kept.sync();
+                journal.write(JournalRecord.ofSwitch(parts.now(), manifest.appliedIndex(), List.of(), List.of()));
+            }
         } catch (StorageException e) {
-            log.failure(LOG, "cannot record deleted files; after a restart, they cannot be restored here", e);
+            log.failure(LOG, "cannot record deleted files; after a restart, they may not be restorable here", e);
         } finally {
             switching.unlock();
         }
-        collector.removed(files.stream().map(DeletedFile::entry).toList());
     }
 
     @Override
@@ -721,6 +712,11 @@ public final class Store implements LocalFiles {
     @Override
     public void watchSwitches(Consumer<Switched> watcher) {
         publisher.watch(watcher);
+    }
+
+    @Override
+    public void watchKept(BiConsumer<FilePath, Boolean> watcher) {
+        kept.watch(watcher);
     }
 
     // Views.
@@ -751,7 +747,7 @@ public final class Store implements LocalFiles {
                         return false;
                     }
                     used.add(copy);
-                    if (!kept.isStillIntact(copy.name())) {
+                    if (kept.stat(copy.name()) == null) {
                         return false;
                     }
                     source = copy.place();
@@ -805,17 +801,17 @@ public final class Store implements LocalFiles {
 
     @Override
     public Stream<DeletedFile> deleted(String prefix) {
-        return parts.trash().list(prefix);
+        return losses.list(prefix);
     }
 
     @Override
     public boolean isInTrash(FileEntry entry) throws StorageException {
-        return parts.trash().has(entry);
+        return losses.isWaiting(entry) || parts.trash().has(entry);
     }
 
     @Override
     public TrashStatus trash() {
-        return parts.trash().status();
+        return losses.status();
     }
 
     @Override
@@ -827,7 +823,16 @@ public final class Store implements LocalFiles {
         } finally {
             switching.unlock();
         }
-        return collector.emptyTrash(path, timeout);
+        Emptied emptied = collector.emptyTrash(path, timeout);
+        switching.lockInterruptibly();
+        try {
+            // Otherwise the next start would take the equal bytes of a failed put for a file that an old record has
+            // lost.
+            journal.forgetRemoved(parts.now(), manifest.appliedIndex());
+        } finally {
+            switching.unlock();
+        }
+        return emptied;
     }
 
     @Override
@@ -837,7 +842,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public @Nullable PendingFile keepLinked(FileEntry source, FilePath target) throws StorageException {
-        return puts.keepLinked(source, target, KeptFiles.Sharing.CLAIMED);
+        return puts.keepLinked(source, target, Kept.Sharing.CLAIMED);
     }
 
     @Override

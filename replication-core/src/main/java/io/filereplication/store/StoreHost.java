@@ -20,7 +20,8 @@ import java.util.function.Supplier;
  * @param self this node, for the log
  * @param manifest the registered files
  * @param wanted selects the files that this node needs
- * @param endRound writes the end of this round into the log; completes when that entry is applied here
+ * @param endRound writes the end of this round into the log; completes when that entry is applied here. Must not block, or need a thread that
+ *     writes files, because those may wait for it
  * @param scheduler runs background tasks and parallel fsyncs, and creates locks
  * @param clock the time of deletions
  */

@@ -1,13 +1,15 @@
 package io.filereplication.store;
 
 import io.filereplication.ManifestView;
+import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileHasher;
-import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
+import io.filereplication.trash.Trash;
+import io.filereplication.trash.TrashLimits;
 import java.util.concurrent.locks.Lock;
 
 /** The shared parts of a {@link Store}. The lock {@code switching} is held while published names or the journal change. */
@@ -16,35 +18,45 @@ record StoreParts(
         StoreHost host,
         Journal journal,
         KeptFiles kept,
-        Trash trash,
+        PartialNames partials,
         DigestStore digests,
         Collector collector,
-        SpaceReservations reservations,
+        FreeSpace space,
         Writeback writeback,
         ForeignFiles foreign,
         FileHasher hasher,
         NodeLog log,
         Lock switching) {
+
     static StoreParts of(Disk disk, StoreHost host, Journal journal, NodeLog log, TrashLimits limits)
             throws StorageException {
         Lock switching = host.scheduler().newLock();
-        KeptFiles kept = new KeptFiles(disk, host.scheduler()::newLock, host.manifest()::round);
+        PartialNames partials = new PartialNames();
+        KeptFiles kept = new KeptFiles(disk, partials, host.scheduler()::newLock, host.manifest()::round);
         DigestStore digests = new DigestStore(disk);
-        Trash trash = new Trash(disk, journal, kept, digests, host, log, limits);
+        Collector collector = new Collector(disk, journal, kept, partials, digests, host, log, limits);
         return new StoreParts(
                 disk,
                 host,
                 journal,
                 kept,
-                trash,
+                partials,
                 digests,
-                new Collector(disk, journal, kept, trash, host, log),
-                new SpaceReservations(disk),
+                collector,
+                new FreeSpace(disk, partials, collector, collector.trash(), host),
                 new Writeback(disk, host.scheduler()),
                 new ForeignFiles(),
                 new FileHasher(host.scheduler(), host.clock()),
                 log,
                 switching);
+    }
+
+    Trash trash() {
+        return collector.trash();
+    }
+
+    Losses losses() {
+        return collector.losses();
     }
 
     ManifestView manifest() {
@@ -55,30 +67,11 @@ record StoreParts(
         return host.clock().millis();
     }
 
-    /** Reserves disk space for a file. The trash gives way if there is not enough. */
-    SpaceReservations.Reservation reserve(long bytes) throws StorageException {
-        try {
-            return reservations.reserve(bytes);
-        } catch (StorageException e) {
-            freeSpace(e, bytes);
-            return reservations.reserve(bytes);
-        }
-    }
-
-    /** Uses reserved space for a file whose size was not known. The trash gives way if there is not enough. */
-    void use(SpaceReservations.Reservation reserved, long bytes) throws StorageException {
-        try {
-            reserved.use(bytes);
-        } catch (StorageException e) {
-            freeSpace(e, Math.max(bytes, SpaceReservations.STEP_BYTES));
-            reserved.use(bytes);
-        }
-    }
-
-    private void freeSpace(StorageException failure, long bytes) throws StorageException {
-        if (failure.kind() != StorageException.Kind.NO_ROOM) {
-            throw failure;
-        }
-        collector.freeSpace(() -> reservations.missing(bytes));
+    /** Stores the digests of a file, which takes an inode. The caller must not hold {@link #switching}. */
+    void saveDigests(PrefixDigests content) throws StorageException {
+        space.withSpace(0, () -> {
+            digests.save(content);
+            return content;
+        });
     }
 }

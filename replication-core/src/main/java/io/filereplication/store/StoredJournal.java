@@ -8,12 +8,12 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
+import io.filereplication.trash.Trash;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * The content of a stopped node's journal.
@@ -26,7 +26,6 @@ import org.slf4j.LoggerFactory;
  */
 public record StoredJournal(
         String history, boolean isDistrusted, long appliedIndex, List<FileEntry> published, List<DeletedFile> deleted) {
-    private static final Logger LOG = LoggerFactory.getLogger(StoredJournal.class);
 
     /** The content of a storage root that no node has used. */
     public static final StoredJournal EMPTY = new StoredJournal("", false, -1, List.of(), List.of());
@@ -38,15 +37,8 @@ public record StoredJournal(
      */
     public static StoredJournal read(Disk disk, GroupId group, NodeLog log) throws StorageException {
         try (Journal journal = Journal.open(new DryRunDisk(disk), group, log)) {
-            List<DeletedFile> deleted = new ArrayList<>();
-            for (long number : TrashBatch.numbers(disk)) {
-                try {
-                    deleted.addAll(new TrashList(disk, TrashBatch.place(number, TrashBatch.LIST)).rest());
-                } catch (StorageException e) {
-                    log.warn(LOG, "ignores a part of the trash. {}", e.getMessage());
-                }
-            }
-            journal.removed().values().forEach(file -> deleted.add(file.file()));
+            List<DeletedFile> deleted = new ArrayList<>(Trash.readAll(disk, log));
+            journal.takeRemoved(Stream::empty).forEach(file -> deleted.add(file.file()));
             return new StoredJournal(
                     journal.note(Note.HISTORY),
                     !journal.note(Note.DISTRUST).isEmpty(),

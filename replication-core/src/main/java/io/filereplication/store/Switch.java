@@ -8,7 +8,6 @@ import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.KeptFiles.Kept;
 import io.filereplication.store.LocalFiles.Switched;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -33,7 +32,7 @@ import org.slf4j.LoggerFactory;
  *   1  link each file that loses its path into kept/, and fsync kept/
  *   2  write one journal record, and fsync it
  *   3  remove what stands in the way, make directories and fsync the directories above them
- *   4  rename the new files to their paths, and unlink the removed files
+ *   4  unlink the removed files, and give the new files their paths: by a link if the kept name is claimed, otherwise by a rename
  * </pre>
  *
  * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2, nothing has changed.
@@ -103,17 +102,16 @@ final class Switch {
     /** A kept file that gets its path. */
     static final class Given {
         private final PublishedFile file;
-        private final String name;
+        private final KeptFiles.@Nullable Spare spare;
         /** True if the path already has the file, because it was registered in place. */
         private boolean isThere;
 
         private @Nullable PublishedFile replaced;
         private @Nullable StorageException failure;
 
-        /** Creates the request. {@code name} is the file's name in {@code kept/}. */
-        Given(PublishedFile file, String name) {
+        Given(PublishedFile file, KeptFiles.@Nullable Spare spare) {
             this.file = file;
-            this.name = name;
+            this.spare = spare;
         }
 
         /** The reason why the path did not get the file, or null. */
@@ -137,6 +135,8 @@ final class Switch {
 
         /** True if the file still has its name because the disk failed. */
         boolean stays;
+        /** True if the file was to be replaced, and has lost its name although that failed. */
+        boolean isUnlinked;
 
         Old(String name, Seen seen, @Nullable PublishedFile ours, boolean replaced) {
             this.name = name;
@@ -150,8 +150,8 @@ final class Switch {
             return ours == null ? null : ours.path();
         }
 
-        boolean isIntact() {
-            return ours != null && !ours.isDoubted();
+        Kept.Trust trust() {
+            return ours != null && !ours.isDoubted() ? Kept.Trust.STALE : Kept.Trust.DOUBTED;
         }
     }
 
@@ -336,20 +336,21 @@ final class Switch {
      * @param appliedIndex the manifest's applied index on this node
      * @return the files that lost their path and were not replaced
      */
-    List<PublishedFile> run(long nowMillis, long appliedIndex) throws StorageException {
+    List<PublishedFile> run(long nowMillis, long appliedIndex, Losses losses) throws StorageException {
         try {
-            return change(nowMillis, appliedIndex);
+            return change(nowMillis, appliedIndex, losses);
         } finally {
             copies.forEach(kept::release);
         }
     }
 
-    private List<PublishedFile> change(long nowMillis, long appliedIndex) throws StorageException {
+    private List<PublishedFile> change(long nowMillis, long appliedIndex, Losses losses) throws StorageException {
         journal.begin(taken);
         findTaken();
         keepOldFiles();
         JournalRecord record = JournalRecord.ofSwitch(
                 nowMillis, appliedIndex, given.stream().map(file -> file.file).toList(), List.copyOf(taken));
+        losses.leaving(journal.leaving(record.given(), taken));
         journal.write(record);
         changeNames();
         List<PublishedFile> lost = new ArrayList<>();
@@ -372,7 +373,7 @@ final class Switch {
     private void doubtFailures() {
         for (Given file : given) {
             Old before = old.get(file.file.path().value());
-            if (file.failure != null && before != null && before.ours != null) {
+            if (file.failure != null && before != null && before.ours != null && !before.isUnlinked) {
                 before.stays = true;
             } else if (file.failure != null) {
                 journal.stays(file.file.doubted());
@@ -440,7 +441,7 @@ final class Switch {
         }
         if (kept.recognise(file)) {
             try {
-                give(new Given(file, Names.of(file.entry())), false, path -> false);
+                give(new Given(file, null), false, path -> false);
             } catch (StorageException e) {
                 if (e.kind() != StorageException.Kind.IN_THE_WAY) {
                     // Fail the start: the file at the path may be one that this node published, and could not be
@@ -476,7 +477,7 @@ final class Switch {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
             try {
-                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), file.isIntact(), true));
+                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), file.trust()));
             } catch (StorageException e) {
                 if (e.kind() != StorageException.Kind.NO_LINKS) {
                     throw e;
@@ -527,15 +528,17 @@ final class Switch {
                     throw blockedByTwin(twin, file.file.path());
                 }
                 makeDirectories(file.file.path().value());
-                if (!file.isThere) {
-                    kept.publish(file.name, file.file);
+                if (file.isThere) {
+                    kept.published(Names.of(file.file.entry()), Kept::stale);
+                } else {
+                    kept.publish(file.file, before != null && before.moveTo == null, file.spare);
                 }
             } catch (StorageException e) {
                 file.failure = e;
                 log.failure(LOG, "cannot put the new file at {}; will retry", file.file.path(), e);
             }
         }
-        given.stream().filter(file -> file.isThere).forEach(this::dropSecondName);
+        unlinkShared();
         for (String changed : pruned) {
             String directory = changed;
             while (!directory.isEmpty() && deleteDirectory(directory)) {
@@ -544,15 +547,17 @@ final class Switch {
         }
     }
 
-    /** A failure is harmless, because the path already has its file. */
-    private void dropSecondName(Given file) {
-        try {
-            Kept second = kept.get(file.name);
-            if (second != null) {
-                kept.drop(second);
+    /** Empties a path that did not get its new file if its old file was moved to another path, because two paths must not share an inode. */
+    private void unlinkShared() {
+        for (Given failed : given) {
+            Old before =
+                    failed.failure == null ? null : old.get(failed.file.path().value());
+            if (before != null
+                    && !before.stays
+                    && given.stream().anyMatch(file -> file.failure == null && file.file.isStill(before.seen))) {
+                unlink(before);
+                before.isUnlinked = !before.stays;
             }
-        } catch (StorageException e) {
-            log.failure(LOG, "cannot delete the second name of {}; it is deleted later", file.file.path(), e);
         }
     }
 
@@ -561,7 +566,7 @@ final class Switch {
         for (Old file : old.values()) {
             if (file.moveTo != null) {
                 try {
-                    copies.add(kept.move(file.name, file.moveTo, file.seen.stamp(), file.path(), file.isIntact()));
+                    copies.add(kept.move(file.name, file.moveTo, file.seen.stamp(), file.path(), file.trust()));
                     moved = true;
                 } catch (StorageException e) {
                     stays(file, e);

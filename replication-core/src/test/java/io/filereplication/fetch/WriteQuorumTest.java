@@ -48,6 +48,7 @@ class WriteQuorumTest {
     private FetchException.Kind failure = FetchException.Kind.UNREACHABLE;
 
     private final List<NodeId> asked = new ArrayList<>();
+    private final Map<NodeId, Boolean> mayTrust = new HashMap<>();
     private final WriteQuorum holders = new WriteQuorum(
             SELF,
             new Group(),
@@ -75,6 +76,7 @@ class WriteQuorumTest {
 
     private List<HoldAnswer> ask(NodeId member, List<FileToHold> files) throws FetchException {
         asked.add(member);
+        mayTrust.put(member, files.get(0).mayTrust());
         Supplier<HoldAnswer> answer = says.get(member);
         if (answer == null) {
             throw new FetchException(failure, member + " is gone");
@@ -120,6 +122,35 @@ class WriteQuorumTest {
         time.advance(Duration.ofMillis(20));
 
         assertThat(held).isCompleted();
+    }
+
+    @Test
+    void theHashForAnAbandonedPutDoesNotCountForTheNextOne() {
+        says.put(B, () -> HoldAnswer.fetching(1));
+        put(10).cancel(false);
+        time.advance(Duration.ofSeconds(2));
+        hasRound(B, manifest.round());
+
+        CompletableFuture<Long> next = put(10);
+        assertThat(next).as("after the first response").isNotDone();
+        time.advance(Duration.ofMillis(20));
+
+        assertThat(next).isCompleted();
+        assertThat(put(10)).isCompleted();
+    }
+
+    @Test
+    void onlyTheHoldersOfAnExpiredAttemptNeedNoHash() {
+        hasRound(B, manifest.round());
+        Need expired = need(10, 0, false);
+        var unused = holders.hold(List.of(expired));
+        time.runAll();
+        says.put(B, () -> HoldAnswer.BUSY);
+
+        var unusedToo = holders.hold(List.of(need(10, 0, false).after(expired)));
+        time.runAll();
+
+        assertThat(mayTrust).isEqualTo(Map.of(B, true, C, false));
     }
 
     @Test

@@ -15,6 +15,8 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** A manifest in memory that a test fills. It remembers all versions and notifies one listener. */
@@ -33,10 +35,11 @@ final class FakeManifest extends MapManifest {
 
     FileEntry registerAt(long index, FilePath path, byte[] content, NodeId origin) {
         FileEntry entry = entry(path, content, origin, new Lsn(index, 0));
+        List<FileEntry> overwritten = Stream.ofNullable(get(path)).toList();
         put(entry);
         history.put(entry.contentLsn(), entry);
         if (listener != null) {
-            listener.changed(entry.contentLsn(), List.of(entry), List.of());
+            listener.changed(entry.contentLsn(), List.of(entry), List.of(), overwritten);
         }
         applyUpTo(index);
         return entry;
@@ -84,6 +87,11 @@ final class FakeManifest extends MapManifest {
     Runnable show(List<String> puts, byte[] content, NodeId origin, List<FilePath> deletes, List<FileEntry> entries) {
         midChange(true);
         long index = appliedIndex() + 1;
+        List<FileEntry> overwritten = puts.stream()
+                .map(FilePath::of)
+                .map(this::get)
+                .filter(Objects::nonNull)
+                .toList();
         for (String path : puts) {
             FileEntry entry = entry(FilePath.of(path), content, origin, new Lsn(index, entries.size()));
             put(entry);
@@ -93,7 +101,7 @@ final class FakeManifest extends MapManifest {
         List<FileEntry> removed = deletes.stream().map(this::remove).toList();
         return () -> {
             if (listener != null) {
-                listener.changed(new Lsn(index, 0), entries, removed);
+                listener.changed(new Lsn(index, 0), entries, removed, overwritten);
             }
             applyUpTo(index);
             midChange(false);

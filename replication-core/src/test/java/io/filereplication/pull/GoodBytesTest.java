@@ -138,19 +138,27 @@ class GoodBytesTest {
         assertSurvivesTheOrigin();
     }
 
-    /** A put that had to wait for a hash in each round might never end. */
+    /** A put that had to wait for a hash in each round might never end, so its origin lets the holders trust the file from then on. */
     @Test
     void oneHashServesAllRoundsOfAPutButNotTheNextPut() {
         publish(PATH, LARGE);
         hold(file());
         node.manifest.round(9);
-        assertThat(request(file())).isEqualTo(HoldAnswer.held(9, LARGE));
+        assertThat(request(file().trusting())).isEqualTo(HoldAnswer.held(9, LARGE));
 
-        node.manifest.registerAgain(PATH, Attributes.NONE);
         node.files.rot(PATH);
 
         assertThat(hold(file())).isEqualTo(State.HELD);
         assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void aHashServesNoMemberThatRequestsTheFileAfterwards() {
+        publish(PATH, LARGE);
+        request(file());
+        node.run();
+
+        assertThat(node.puller.hold(OneNode.B, List.of(file())).get(0).state()).isEqualTo(State.FETCHING);
     }
 
     @Test

@@ -140,7 +140,7 @@ class HoldRequestsTest {
                 slow.fetcher.has(A, content);
                 large.add(file(content));
             }
-            List<FileToHold> needed = large.subList(2, 4);
+            List<FileToHold> needed = new ArrayList<>(large.subList(2, 4));
             List<List<State>> duringFetches = new ArrayList<>();
             slow.fetcher.hook = () -> {
                 if (duringFetches.isEmpty()) {
@@ -149,6 +149,9 @@ class HoldRequestsTest {
                 duringFetches.add(slow.puller.hold(A, needed).stream()
                         .map(HoldAnswer::state)
                         .toList());
+                if (duringFetches.get(duringFetches.size() - 1).get(0) == State.HELD) {
+                    needed.remove(0);
+                }
             };
             slow.puller.hold(A, large);
             slow.run();
@@ -158,7 +161,7 @@ class HoldRequestsTest {
                             List.of(State.BUSY, State.BUSY),
                             List.of(State.FETCHING, State.BUSY),
                             List.of(State.HELD, State.FETCHING),
-                            List.of(State.HELD, State.HELD));
+                            List.of(State.HELD));
         }
     }
 

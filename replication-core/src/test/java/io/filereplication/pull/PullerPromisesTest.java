@@ -250,9 +250,11 @@ class PullerPromisesTest {
             assertThat(picky.puller.wants(own)).isTrue();
             picky.assertNotHere(PATH);
             picky.assertHere(own);
-            assertThat(picky.files.kept()).hasSize(1);
+            assertThat(picky.files.kept()).hasSize(2);
             lost.close();
             won.close();
+            assertThat(picky.files.kept()).as("until the link is durable").hasSize(1);
+            picky.advance(Duration.ofMinutes(1));
             assertThat(picky.files.kept()).isEmpty();
             picky.assertHere(own);
         }

@@ -19,11 +19,13 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.Records;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.JournalRecord.Part;
 import java.nio.ByteBuffer;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
@@ -111,7 +113,9 @@ final class JournalTest {
             assertThat(journal.note(Note.SCRUB)).isEqualTo("half");
             assertThat(journal.distrustedAt()).isEqualTo(Instant.ofEpochMilli(2_001));
             assertThat(journal.appliedIndex()).isEqualTo(3);
-            assertThat(journal.removed().values().stream().map(Removed::file))
+            List<Removed> removed = new ArrayList<>();
+            removed.addAll(journal.takeRemoved(removed::stream));
+            assertThat(removed.stream().map(Removed::file))
                     .extracting(file -> file.entry().path() + "@" + file.at().toEpochMilli())
                     .containsExactlyInAnyOrder("a@1002", "b@2000");
             journal.renew();
@@ -152,7 +156,7 @@ final class JournalTest {
                         + "00000001" + "000162"
                         + "00000001" + written + "0000000000000008"
                         + "01" + "01" + "00000002" + "6e6f");
-        JournalRecord read = JournalRecord.parse(ByteBuffer.wrap(record.toBytes()), new JournalRecord.Origins());
+        JournalRecord read = JournalRecord.parse(ByteBuffer.wrap(record.toBytes()), new Records.Origins());
         assertThat(read.toBytes()).isEqualTo(record.toBytes());
         assertThat(read.given().get(0).entry()).isEqualTo(entry);
     }

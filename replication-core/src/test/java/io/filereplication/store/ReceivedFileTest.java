@@ -16,6 +16,7 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles.Result;
+import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Optional;
@@ -86,7 +87,7 @@ final class ReceivedFileTest {
         disk.failWhen(Kind.NO_ROOM, step -> step.startsWith("rename"));
         store.publish(List.of(entry));
         MemoryDisk next = disk.kill();
-        next.failWhen(Kind.NO_ROOM, step -> step.startsWith("rename"));
+        next.failWhen(Kind.NO_ROOM, step -> step.startsWith("rename") || step.startsWith("link"));
         Store restarted = fixture.start(next);
         next.failWhen(Kind.NO_ROOM, step -> false);
         assertThat(StoreFixture.publish(restarted, entry, content).result()).isEqualTo(Result.PUBLISHED);
@@ -205,7 +206,7 @@ final class ReceivedFileTest {
         store.collect();
 
         assertThat(disk.list(Names.KEPT)).isEmpty();
-        assertThat(rounds).containsExactly(7L);
+        assertThat(rounds).containsExactly(-1L);
     }
 
     /** The disk reports an error although it has renamed the file. */

@@ -410,11 +410,12 @@ final class ReuseTest {
         assertThat(store.deleted("")).extracting(file -> file.entry().path()).containsExactly(small.path());
     }
 
-    /** Both files have one creation time and one inode. Only a move has registered the new path when the old one goes. */
+    /** Both files have one creation time and one inode, and two switches. Only a move has registered the new path when the old one goes. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void aMissedMoveLeavesTheTrashButARestoreAtAnotherPathDoesNot(boolean isMove) throws Exception {
-        FileEntry target = entry("b", LARGE, isMove ? 9 : 10);
+        FileEntry target = entry("b", LARGE, 10);
+        store.compared(List.of(A), isMove ? List.of(target) : List.of());
         register();
         store.remove(List.of(A.path()));
         register(target);

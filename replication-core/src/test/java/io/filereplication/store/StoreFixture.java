@@ -17,6 +17,7 @@ import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Whole;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.ManualScheduler;
+import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;

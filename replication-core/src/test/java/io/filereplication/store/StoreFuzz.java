@@ -9,6 +9,7 @@ import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.Records;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
@@ -40,13 +41,13 @@ public final class StoreFuzz {
 
         byte[] understood;
         try {
-            understood = JournalRecord.parse(ByteBuffer.wrap(input), new JournalRecord.Origins())
+            understood = JournalRecord.parse(ByteBuffer.wrap(input), new Records.Origins())
                     .toBytes();
         } catch (RuntimeException e) {
             // The parser may refuse any input.
             return;
         }
-        JournalRecord again = JournalRecord.parse(ByteBuffer.wrap(understood), new JournalRecord.Origins());
+        JournalRecord again = JournalRecord.parse(ByteBuffer.wrap(understood), new Records.Origins());
         assertThat(again.toBytes()).isEqualTo(understood);
     }
 

@@ -36,6 +36,7 @@ import io.filereplication.store.LocalFiles.Removal;
 import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Whole;
+import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -141,9 +142,14 @@ final class StoreTest {
         assertThat(disk.bytes("d/a")).isEqualTo(LARGE);
         assertThat(store.lookUp(entry)).isEqualTo(Presence.HERE);
         // The chunk digests get no fsync, because the store can compute them again.
-        assertThat(store.open(A, entry.sha256(), entry.sizeBytes())).isInstanceOf(Opening.NotReady.class);
-        assertThat(store.verify(entry, 0)).isEqualTo(Presence.HERE);
+        assertThat(disk.list(Names.DIGESTS)).isEmpty();
+        ((Opening.Opened) store.open(A, entry.sha256(), entry.sizeBytes()))
+                .file()
+                .close();
+        assertThat(disk.list(Names.DIGESTS)).hasSize(1);
         assertThat(served(store, entry)).isEqualTo(LARGE);
+        fixture.manifest.round(fixture.manifest.round() + 1);
+        store.collect();
         assertThat(kept()).isEmpty();
         assertThat(disk.list(Names.PARTIAL)).isEmpty();
     }
@@ -436,7 +442,9 @@ final class StoreTest {
 
         assertThat(publish(store, entry, ONE).result()).isEqualTo(Result.PUBLISHED);
         assertThat(served(store, entry)).isEqualTo(ONE);
-        assertThat(kept()).as("corrupt copies").isEmpty();
+        assertThat(disk.bytes(Names.inKept(Names.of(entry))))
+                .as("the copy that a promise may need")
+                .isEqualTo(ONE);
     }
 
     @Test

@@ -18,6 +18,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles.Emptied;
 import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -26,7 +27,9 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Objects;
 import java.util.OptionalLong;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -83,12 +86,16 @@ final class TrashTest {
     /** One switch. All new files have this content. */
     private void change(List<FileEntry> puts, byte[] content, FileEntry... deletes) throws StorageException {
         List<FilePath> removed = new ArrayList<>();
+        Stream<FileEntry> overwritten =
+                puts.stream().map(put -> fixture.manifest.get(put.path())).filter(Objects::nonNull);
+        List<FileEntry> old = Stream.concat(Stream.of(deletes), overwritten).toList();
         for (FileEntry entry : deletes) {
             fixture.manifest.delete(entry.path(), index);
             removed.add(entry.path());
         }
+        puts.forEach(fixture.manifest::register);
+        store.deregistered(old, puts);
         for (FileEntry entry : puts) {
-            fixture.manifest.register(entry);
             store.keep(List.of(StoreFixture.receive(store, entry, content)));
         }
         assertThat(store.change(puts, removed, () -> true).files())
@@ -380,10 +387,83 @@ final class TrashTest {
         assertThat(listed()).containsExactly("a");
     }
 
+    private void fillTrash() throws StorageException {
+        disk = new MemoryDisk(30 * MIB);
+        startWith(Duration.ofDays(1), 30 * MIB);
+        lose("first", bytes(6 * MIB, 1));
+        lose("second", bytes(6 * MIB, 2));
+        settle();
+    }
+
+    private void write(int size) throws StorageException {
+        try (PutFile put = store.beginPut(FilePath.of("new"), size)) {
+            put.write(ByteBuffer.allocate(size));
+        }
+    }
+
+    @Test
+    void aFileThatIsOnlyAnnouncedTakesNoSpaceFromTheTrash() throws Exception {
+        fillTrash();
+        try (PutFile put = store.beginPut(FilePath.of("new"), 25 * MIB)) {
+            put.write(ByteBuffer.allocate(MIB));
+            assertThatThrownBy(() -> store.beginPut(FilePath.of("other"), 25 * MIB))
+                    .hasMessageContaining("No room");
+        }
+
+        assertThat(listed()).containsExactly("first", "second");
+    }
+
+    @Test
+    void aFileThatAViewHasStaysBecauseItsDeletionFreesNothing() throws Exception {
+        fillTrash();
+        String first = Names.of(store.deleted("first").findFirst().orElseThrow().entry());
+        disk.link(Names.TRASH + "/1/" + first, "view");
+        assertThatThrownBy(() -> write(25 * MIB)).hasMessageContaining("No room");
+        assertThat(listed()).containsExactly("first", "second");
+        fixture.scheduler.skip(Duration.ofSeconds(1));
+        write(20 * MIB);
+
+        assertThat(listed()).containsExactly("first");
+    }
+
+    /** The second time, the file belongs to a change that is under way, and would never fit if it gave way again. */
+    @Test
+    void theBytesOfAnUnregisteredPutGiveWayBeforeTheTrashButOnlyOnce() throws Exception {
+        fillTrash();
+        byte[] content = bytes(10 * MIB, 3);
+        FileEntry held = hold("held", content);
+        write(10 * MIB);
+        assertThat(store.isKept(held)).isFalse();
+        assertThat(listed()).containsExactly("first", "second");
+        hold("held", content);
+        write(10 * MIB);
+
+        assertThat(store.isKept(held)).isTrue();
+        assertThat(listed()).containsExactly("second");
+    }
+
+    @Test
+    void theTrashGivesWayIfNoInodeIsLeft() throws Exception {
+        for (int i = 10; i < 50; i++) {
+            lose("a" + i, SMALL);
+        }
+        settle();
+        long maxInodes = disk.usedInodes();
+        disk.failWhen(
+                StorageException.Kind.NO_ROOM, step -> step.contains("partial/put") && disk.usedInodes() >= maxInodes);
+        write(100);
+
+        assertThat(listed()).hasSize(24).startsWith("a26");
+    }
+
     /** Holds a file for the put of another member. */
     private FileEntry hold(String path) throws StorageException {
-        FileEntry entry = entry(path, SMALL, Instant.EPOCH);
-        store.keep(List.of(StoreFixture.receive(store, entry, SMALL)));
+        return hold(path, SMALL);
+    }
+
+    private FileEntry hold(String path, byte[] content) throws StorageException {
+        FileEntry entry = entry(path, content, Instant.EPOCH);
+        store.keep(List.of(StoreFixture.receive(store, entry, content)));
         assertThat(store.hold(List.of(entry), false)).containsExactly(fixture.manifest.round());
         return entry;
     }

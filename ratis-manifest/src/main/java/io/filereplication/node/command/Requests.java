@@ -23,7 +23,7 @@ import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.StatusMessages;
-import io.filereplication.store.TrashLimits;
+import io.filereplication.trash.TrashLimits;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,17 +1,17 @@
-package io.filereplication.store;
+package io.filereplication.trash;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
+import io.filereplication.disk.Records;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 
 /**
  * Reads the list of one directory of the {@link Trash}, a few entries at a time. A list is written once and never changed.
  *
- * <p><b>Format:</b> magic (8 bytes), version (4), then records as in the {@link Journal}, with only {@code deleted} files, in path order.
+ * <p><b>Format:</b> magic (8 bytes), version (4), then records as in the journal, with only {@code deleted} files, in path order.
  *
  * <p>Not thread-safe. No file stays open between calls, so any number of lists can be merged.
  */
@@ -21,9 +21,12 @@ final class TrashList {
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES;
     private static final int FILES_PER_RECORD = 32;
 
+    /** The fields of a journal's record before its deleted files. They are zero here. */
+    private static final int UNUSED_BYTES = 1 + 2 * Long.BYTES + 2 * Integer.BYTES;
+
     private final Disk disk;
     private final String name;
-    private final JournalRecord.Origins origins = new JournalRecord.Origins();
+    private final Records.Origins origins = new Records.Origins();
     private long position;
 
     TrashList(Disk disk, String name) {
@@ -42,9 +45,11 @@ final class TrashList {
                     0);
             for (int from = 0; from < files.size(); from += FILES_PER_RECORD) {
                 List<DeletedFile> some = files.subList(from, Math.min(files.size(), from + FILES_PER_RECORD));
-                JournalRecord record =
-                        new JournalRecord(JournalRecord.Part.CHANGE, 0, 0, List.of(), List.of(), some, Map.of());
-                out.write(Journal.frame(record), out.length());
+                Records.Output record = new Records.Output();
+                record.writeBytes(new byte[UNUSED_BYTES]);
+                record.deleted(some);
+                record.number(0, 1);
+                out.write(Records.frame(record.toByteArray()), out.length());
             }
             var unused = out.sync();
         }
@@ -79,12 +84,12 @@ final class TrashList {
         if (position == in.stamp().sizeBytes()) {
             return List.of();
         }
-        ByteBuffer frame = take(in, Journal.FRAME_BYTES);
+        ByteBuffer frame = take(in, Records.FRAME_BYTES);
         ByteBuffer payload = take(in, frame.getInt());
-        if (!payload.hasRemaining() || Journal.crc(payload.duplicate()) != frame.getInt()) {
+        if (payload.remaining() < UNUSED_BYTES || Records.crc(payload.duplicate()) != frame.getInt()) {
             throw unreadable();
         }
-        return JournalRecord.parse(payload, origins).deleted();
+        return Records.deleted(payload.position(UNUSED_BYTES), origins);
     }
 
     private ByteBuffer take(Disk.Reader in, int count) throws StorageException {
@@ -92,7 +97,7 @@ final class TrashList {
             throw unreadable();
         }
         ByteBuffer bytes = ByteBuffer.allocate(count);
-        if (!Journal.fill(in, bytes, position)) {
+        if (!Records.fill(in, bytes, position)) {
             throw unreadable();
         }
         position += count;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.trash;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.FilePath;

@@ -1,4 +1,4 @@
-package io.filereplication.store;
+package io.filereplication.trash;
 
 import java.time.Duration;
 import java.util.OptionalLong;

@@ -1,8 +1,9 @@
-package io.filereplication.store;
+package io.filereplication.trash;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Names;
@@ -65,7 +66,7 @@ final class TrashBatch {
         this.minCreatedMillis = created.getMin();
         this.maxCreatedMillis = created.getMax();
         this.large = entries.stream()
-                .filter(entry -> ContentIndex.covers(entry.sizeBytes()))
+                .filter(entry -> isLarge(entry.sizeBytes()))
                 .mapToInt(entry -> Names.of(entry).hashCode())
                 .sorted()
                 .toArray();
@@ -75,6 +76,10 @@ final class TrashBatch {
                 names.set(bit(Names.of(entry), probe));
             }
         }
+    }
+
+    static boolean isLarge(long sizeBytes) {
+        return sizeBytes > PrefixDigests.CHUNK_BYTES;
     }
 
     private int bit(String name, int probe) {
@@ -118,7 +123,7 @@ final class TrashBatch {
      * @param createdAt if not null, a small file counts only with about this creation time. New files then cost no I/O
      */
     boolean mayHave(FilePath path, String name, long sizeBytes, @Nullable Instant createdAt) {
-        if (ContentIndex.covers(sizeBytes)) {
+        if (isLarge(sizeBytes)) {
             return Arrays.binarySearch(large, name.hashCode()) >= 0;
         }
         boolean mayHave = createdAt == null

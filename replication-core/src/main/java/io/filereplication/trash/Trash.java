@@ -1,24 +1,25 @@
-package io.filereplication.store;
+package io.filereplication.trash;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Emptied;
-import io.filereplication.store.LocalFiles.TrashStatus;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashSet;
+import java.util.Iterator;
 import java.util.List;
 import java.util.LongSummaryStatistics;
 import java.util.Map;
@@ -33,6 +34,8 @@ import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
+import java.util.function.BiPredicate;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.LongStream;
@@ -43,7 +46,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The deleted and replaced files that no log entry needs any more, and that a user can still restore.
+ * The deleted and replaced files that no log entry needs any more, and that a user can still restore. Not for programs.
  *
  * <pre>
  *   trash/17/list    the entries of up to 10,000 files that arrived together ({@link TrashList})
@@ -54,7 +57,7 @@ import org.slf4j.LoggerFactory;
  * file leaves by being deleted, so no crash needs a repair. The heap has one {@link TrashBatch} for each directory. The entries stay on the
  * disk, because a mass delete must not need more heap than the files did. The price is that a start reads all lists.
  *
- * <p>A lost file waits in {@code kept/} until its round is over, and the {@link Collector} then brings it here. For users it is in the trash
+ * <p>A lost file waits in {@code kept/} until its round is over, and the collector then brings it here. For users it is in the trash
  * from the start, so listings and sizes include the waiting files.
  *
  * <p>Files leave when their time is over, when they are published again, and on request. The oldest leave early if the trash is too large
@@ -65,26 +68,23 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Thread-safe. Readers take no lock.
  */
-final class Trash {
-    static final int BATCH_FILES = 10_000;
+public final class Trash {
+    public static final int BATCH_FILES = 10_000;
 
     /** Enough for the entry of most files in a list. */
-    static final long LIST_BYTES_PER_FILE = 1 << 10;
+    public static final long LIST_BYTES_PER_FILE = 1 << 10;
 
     /** Files stay up to this much longer than their time, so that they leave in groups. */
     private static final Duration EXPIRY_STEP = Duration.ofMinutes(1);
-    /** If space is needed, this part (1/100) of the limit is freed too, so that not every small file starts a collection. */
-    private static final int SPARE_PART = 100;
     /** The waiting files may exceed the limit by this part (1/10) of it. */
     private static final int EXCESS_PART = 10;
 
     private static final Logger LOG = LoggerFactory.getLogger(Trash.class);
 
     private final Disk disk;
-    private final Journal journal;
-    private final KeptFiles kept;
-    private final DigestStore digests;
-    private final StoreHost host;
+    private final Scheduler scheduler;
+    private final InstantSource clock;
+    private final Consumer<FileEntry> onDeleted;
     private final NodeLog log;
     private final TrashLimits limits;
     /** Held while files come or go. */
@@ -107,42 +107,41 @@ final class Trash {
     /** No file of the trash was created later. */
     private volatile long maxCreatedMillis = Long.MIN_VALUE;
 
-    Trash(
+    /** {@code onDeleted} is called after a file was deleted. */
+    public Trash(
             Disk disk,
-            Journal journal,
-            KeptFiles kept,
-            DigestStore digests,
-            StoreHost host,
+            Scheduler scheduler,
+            InstantSource clock,
             NodeLog log,
-            TrashLimits limits) {
+            TrashLimits limits,
+            Consumer<FileEntry> onDeleted) {
         this.disk = disk;
-        this.journal = journal;
-        this.kept = kept;
-        this.digests = digests;
-        this.host = host;
+        this.scheduler = scheduler;
+        this.clock = clock;
+        this.onDeleted = onDeleted;
         this.log = log;
         this.limits = limits;
-        this.changing = host.scheduler().newLock();
+        this.changing = scheduler.newLock();
     }
 
     /** A published file, which directories up to {@code lastNumber} need not keep. A later one may have it for a later delete. */
     private record Restored(FileEntry entry, long lastNumber) {}
 
     /** A file of the trash. */
-    record Place(long number, String name) {
-        String onDisk() {
+    public record Place(long number, String name) {
+        public String onDisk() {
             return TrashBatch.place(number, name);
         }
     }
 
     /** Moves a file into the trash. */
-    interface Arrival {
+    public interface Arrival {
         /** Renames the file to {@code place}. Returns false if it stays where it is. */
         boolean move(DeletedFile file, String place);
     }
 
     /** Reads the directories of earlier processes. One that cannot be read is logged, and stays until the whole trash is emptied. */
-    void load() throws StorageException {
+    public void load() throws StorageException {
         maxBytes = limits.maxBytes(disk.space().totalBytes());
         for (long number : TrashBatch.numbers(disk)) {
             lastNumber = number;
@@ -160,59 +159,91 @@ final class Trash {
 
     // Reading.
 
-    private Stream<DeletedFile> waiting() {
-        // The files of another history stay until an operator has decided.
-        boolean isOff = maxBytes == 0 && journal.trusts(host.manifest());
-        return journal.removed().entrySet().stream()
-                .filter(file -> !isOff && file.getValue().isLost() && kept.get(file.getKey()) != null)
-                .map(file -> file.getValue().file());
-    }
-
-    /** See {@link LocalFiles#deleted}. */
-    Stream<DeletedFile> list(String prefix) {
-        List<DeletedFile> waiting =
-                waiting().filter(file -> file.entry().path().startsWith(prefix)).toList();
-        return StreamSupport.stream(new TrashListing(disk, log, prefix, waiting, List.copyOf(batches.values())), false);
-    }
-
-    /** See {@link LocalFiles#isInTrash}. */
-    boolean has(FileEntry entry) throws StorageException {
-        Removed waiting = journal.removed().get(Names.of(entry));
-        boolean isThere = waiting != null && waiting.isLost() && kept.get(waiting.name()) != null;
-        for (Place place : places(entry)) {
-            isThere = isThere || disk.mayBeFile(place.onDisk());
+    /** Returns the entries of all lists of a stopped node, also those whose files are gone. */
+    public static List<DeletedFile> readAll(Disk disk, NodeLog log) throws StorageException {
+        List<DeletedFile> files = new ArrayList<>();
+        for (long number : TrashBatch.numbers(disk)) {
+            try {
+                files.addAll(new TrashList(disk, TrashBatch.place(number, TrashBatch.LIST)).rest());
+            } catch (StorageException e) {
+                log.warn(LOG, "ignores a part of the trash. {}", e.getMessage());
+            }
         }
-        return isThere;
+        return files;
     }
 
-    /** See {@link LocalFiles#trash}. */
-    TrashStatus status() {
-        List<DeletedFile> waiting = waiting().toList();
-        List<TrashBatch> all = List.copyOf(batches.values());
-        return new TrashStatus(
-                waiting.size() + all.stream().mapToLong(batch -> batch.files).sum(),
-                waiting.stream().mapToLong(file -> file.entry().sizeBytes()).sum()
-                        + all.stream().mapToLong(batch -> batch.bytes).sum(),
-                Stream.concat(
-                                waiting.stream().map(DeletedFile::at),
-                                all.stream().map(batch -> batch.oldest))
-                        .min(Instant::compareTo)
-                        .orElse(null),
-                limits.time(),
-                maxBytes,
-                earlyFiles.get());
+    /** Lists the files whose paths begin with {@code prefix}, merged with those that are {@code waiting} to come here. */
+    public Stream<DeletedFile> list(String prefix, Stream<DeletedFile> waiting) {
+        List<DeletedFile> some =
+                waiting.filter(file -> file.entry().path().startsWith(prefix)).toList();
+        return StreamSupport.stream(new TrashListing(disk, log, prefix, some, List.copyOf(batches.values())), false);
+    }
+
+    public boolean has(FileEntry entry) throws StorageException {
+        for (Place place : places(entry)) {
+            if (disk.mayBeFile(place.onDisk())) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    public long files() {
+        return batches.values().stream().mapToLong(batch -> batch.files).sum();
+    }
+
+    public long bytes() {
+        return batches.values().stream().mapToLong(batch -> batch.bytes).sum();
+    }
+
+    /** The times at which the oldest file of each directory lost its path. */
+    public Stream<Instant> oldest() {
+        return batches.values().stream().map(batch -> batch.oldest);
+    }
+
+    public Duration time() {
+        return limits.time();
+    }
+
+    /** The limit of {@link #countedBytes}; 0 if the trash is off. */
+    public long maxBytes() {
+        return maxBytes;
+    }
+
+    /** The number of files that this process has deleted before their time. */
+    public long earlyFiles() {
+        return earlyFiles.get();
+    }
+
+    /** Returns true if deleting files can free this many bytes. Stats as many files as that takes. */
+    public boolean canFree(long bytes) throws StorageException {
+        long missing = bytes;
+        for (TrashBatch batch : bytes > countedBytes() ? List.<TrashBatch>of() : batches.values()) {
+            Iterator<DeletedFile> files =
+                    missing > 0 ? TrashBatch.read(disk, batch.number).iterator() : Collections.emptyIterator();
+            while (missing > 0 && files.hasNext()) {
+                DeletedFile file = files.next();
+                missing -= freesSpace(batch.number, file)
+                        ? TrashLimits.countedBytes(file.entry().sizeBytes())
+                        : 0;
+            }
+        }
+        return missing <= 0;
+    }
+
+    /** Returns false if a view, a backup or a restore has a hard link to the file. */
+    private boolean freesSpace(long number, DeletedFile file) {
+        return disk.isLastName(TrashBatch.place(number, Names.of(file.entry())));
     }
 
     /** The size of the files that have arrived; see {@link TrashLimits#countedBytes}. */
-    long countedBytes() {
+    public long countedBytes() {
         return batches.values().stream().mapToLong(batch -> batch.countedBytes).sum();
     }
 
     /** Returns true if the file belongs here. One that is larger than the whole trash would only push out all others. */
-    boolean takes(Removed file) {
-        return file.isLost()
-                && !isExpired(file.file().at())
-                && TrashLimits.countedBytes(file.entry().sizeBytes()) <= maxBytes;
+    public boolean takes(DeletedFile file) {
+        return !isExpired(file.at()) && TrashLimits.countedBytes(file.entry().sizeBytes()) <= maxBytes;
     }
 
     private boolean isExpired(Instant lostAt) {
@@ -220,16 +251,16 @@ final class Trash {
     }
 
     private Duration timeLeft(Instant lostAt) {
-        return limits.time().minus(Duration.between(lostAt, host.clock().instant()));
+        return limits.time().minus(Duration.between(lostAt, clock.instant()));
     }
 
     /** Returns true if waiting files of this size should not wait long. */
-    boolean isFarExceededBy(long waitingBytes) {
+    public boolean isFarExceededBy(long waitingBytes) {
         return maxBytes > 0 && waitingBytes > maxBytes / EXCESS_PART && waitingBytes > maxBytes - countedBytes();
     }
 
     /** The time after which {@link #expire} should run again. Empty if the trash is empty. */
-    Optional<Duration> untilExpiry() {
+    public Optional<Duration> untilExpiry() {
         return batches.values().stream()
                 .map(batch -> timeLeft(batch.oldest))
                 .min(Duration::compareTo)
@@ -241,11 +272,11 @@ final class Trash {
     /** Returns false if {@link #places} has no result for the entry. Takes constant time. */
     private boolean mayHave(FileEntry entry) {
         return !batches.isEmpty()
-                && (ContentIndex.covers(entry.sizeBytes()) || entry.createdAt().toEpochMilli() <= maxCreatedMillis);
+                && (TrashBatch.isLarge(entry.sizeBytes()) || entry.createdAt().toEpochMilli() <= maxCreatedMillis);
     }
 
     /** The places at which the entry's file may be, the newest first. From memory. */
-    List<Place> places(FileEntry entry) {
+    public List<Place> places(FileEntry entry) {
         return mayHave(entry) ? places(entry.path(), entry.sha256(), entry.sizeBytes(), entry.createdAt()) : List.of();
     }
 
@@ -258,7 +289,7 @@ final class Trash {
     }
 
     /** Opens this content of the path, or returns null. A large file must be known to be intact; the caller hashes a small one. */
-    Disk.@Nullable Reader open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
+    public Disk.@Nullable Reader open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         for (Place place : places(path, sha256, sizeBytes, null)) {
             Disk.Reader in = disk.mayBeFile(place.onDisk()) ? disk.read(place.onDisk()) : null;
             if (in == null) {
@@ -266,7 +297,7 @@ final class Trash {
             }
             long[] intact = verified.getOrDefault(place.number(), new long[0]);
             if (in.stamp().sizeBytes() == sizeBytes
-                    && (!ContentIndex.covers(sizeBytes)
+                    && (!TrashBatch.isLarge(sizeBytes)
                             || Arrays.binarySearch(intact, fingerprint(place.name(), in.stamp())) >= 0)) {
                 return in;
             }
@@ -276,7 +307,7 @@ final class Trash {
     }
 
     /** Identifies a file together with its stamp, in less heap than both need. */
-    static long fingerprint(String name, FileStamp stamp) {
+    public static long fingerprint(String name, FileStamp stamp) {
         return ((long) name.hashCode() << Integer.SIZE) ^ (31 * stamp.modifiedNanos() + stamp.inode());
     }
 
@@ -287,7 +318,7 @@ final class Trash {
      *
      * @param intact the fingerprints of the large files among them that are verified
      */
-    void add(Collection<DeletedFile> files, LongStream intact, Arrival arrival) throws StorageException {
+    public void add(Collection<DeletedFile> files, LongStream intact, Arrival arrival) throws StorageException {
         Comparator<DeletedFile> order = TrashListing.BY_PATH.thenComparing(file -> Names.of(file.entry()));
         changing.lock();
         try {
@@ -334,7 +365,7 @@ final class Trash {
     }
 
     /** Deletes the files whose time is over. Also notices a larger disk, and directories that an operator has deleted. */
-    void expire() throws StorageException {
+    public void expire() throws StorageException {
         maxBytes = limits.maxBytes(disk.space().totalBytes());
         changing.lock();
         try {
@@ -352,63 +383,49 @@ final class Trash {
         }
     }
 
-    /** Deletes the oldest files until the trash is within its limit, and has freed {@code missingBytes} for a new file. */
-    void trim(long missingBytes) {
-        // A file that does not fit in any case must not empty the trash.
-        boolean helps = missingBytes > 0 && missingBytes <= countedBytes();
-        var unused = evict(Math.max(countedBytes() - maxBytes, helps ? missingBytes + maxBytes / SPARE_PART : 0));
+    /** Deletes the oldest files until the trash is within its limit. */
+    public void trim() {
+        var unused = evict(countedBytes() - maxBytes, 0, (number, file) -> true);
     }
 
-    /** Deletes the oldest files before their time, until they add up to {@code bytes}. Returns their size. */
-    long evict(long bytes) {
-        AtomicLong freed = new AtomicLong();
+    /** Deletes the oldest files that have no other name, until this many bytes and inodes are free. Returns false if there are too few. */
+    public boolean free(long bytes, long inodes) {
+        return evict(bytes, inodes, this::freesSpace);
+    }
+
+    private boolean evict(long bytes, long files, BiPredicate<Long, DeletedFile> mayGo) {
+        LongSummaryStatistics freed = new LongSummaryStatistics();
+        BooleanSupplier isDone = () -> freed.getSum() >= bytes && freed.getCount() >= files;
         changing.lock();
         try {
             for (TrashBatch batch : batches.values()) {
-                if (freed.get() >= bytes) {
+                if (isDone.getAsBoolean()) {
                     break;
                 }
-                sweep(batch.number, file -> freed.get() < bytes, file -> {
-                    freed.addAndGet(TrashLimits.countedBytes(file.entry().sizeBytes()));
+                sweep(batch.number, file -> !isDone.getAsBoolean() && mayGo.test(batch.number, file), file -> {
+                    freed.accept(TrashLimits.countedBytes(file.entry().sizeBytes()));
                     leftEarly(file);
                 });
             }
         } finally {
             changing.unlock();
         }
-        return freed.get();
+        return isDone.getAsBoolean();
     }
 
-    private void leftEarly(DeletedFile file) {
-        earlyFiles.incrementAndGet();
-        log.failure(
-                LOG,
-                "files leave the trash before their time, because it is full or the disk is; the latest is {}",
-                file.entry().path());
-    }
-
-    /** Called when the collector has deleted a file in place of bringing it here. */
-    void deleted(Removed file) {
-        if (file.isLost() && !isExpired(file.file().at())) {
-            leftEarly(file.file());
-        }
-        dropDigests(file.entry());
-    }
-
-    private void dropDigests(FileEntry entry) {
-        try {
-            if (ContentIndex.covers(entry.sizeBytes())
-                    && journal.withContent(entry.sha256()).findAny().isEmpty()
-                    && kept.withContent(entry.sha256()).findAny().isEmpty()) {
-                digests.drop(entry.sha256(), entry.sizeBytes());
-            }
-        } catch (StorageException e) {
-            log.failure(LOG, "cannot delete the digests of {}; the next start does", entry.version(), e);
+    /** Counts and logs a lost file that was deleted, here or on its way here, unless its time was over. */
+    public void leftEarly(DeletedFile file) {
+        if (!isExpired(file.at())) {
+            earlyFiles.incrementAndGet();
+            log.failure(
+                    LOG,
+                    "files leave the trash before their time, because it is full or the disk is; the latest is {}",
+                    file.entry().path());
         }
     }
 
-    /** Deletes the files whose paths begin with {@code prefix} and are meant. Without a prefix, also those that no list names. */
-    Emptied empty(String prefix, Predicate<FilePath> isMeant) throws StorageException {
+    /** Deletes the files whose paths begin with {@code prefix} and are meant. Without a prefix, also those that no list names. Returns their sizes. */
+    public LongSummaryStatistics empty(String prefix, Predicate<FilePath> isMeant) throws StorageException {
         LongSummaryStatistics sizes = new LongSummaryStatistics();
         changing.lock();
         try {
@@ -428,17 +445,17 @@ final class Trash {
                         "A part of " + Names.TRASH + " cannot be read or deleted, and may still have " + prefix
                                 + ": see the node's log, or empty the whole trash");
             }
-            return new Emptied(sizes.getCount(), sizes.getSum(), 0);
+            return sizes;
         } finally {
             changing.unlock();
         }
     }
 
     /** Takes files that were restored out of the trash, in the background. */
-    void published(List<FileEntry> entries) {
+    public void published(List<FileEntry> entries) {
         entries.stream().filter(this::mayHave).forEach(entry -> restored.add(new Restored(entry, lastNumber)));
         if (!restored.isEmpty() && isDropDue.compareAndSet(false, true)) {
-            host.scheduler().executeSoon(this::dropRestored);
+            scheduler.executeSoon(this::dropRestored);
         }
     }
 
@@ -467,12 +484,12 @@ final class Trash {
     }
 
     /** Called after a restore has renamed a file. */
-    void renamed(Place place) {
+    public void renamed(Place place) {
         outdated.add(place.number());
     }
 
     /** Deletes a damaged file. */
-    void drop(Place place) {
+    public void drop(Place place) {
         changing.lock();
         try {
             if (batches.containsKey(place.number())) {
@@ -500,7 +517,7 @@ final class Trash {
                     staying.add(file);
                 } else if (delete(TrashBatch.place(number, Names.of(file.entry())))) {
                     gone.accept(file);
-                    dropDigests(file.entry());
+                    onDeleted.accept(file.entry());
                 } else {
                     staying.add(file);
                     isComplete = false;

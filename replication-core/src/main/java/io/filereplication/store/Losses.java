@@ -1,0 +1,208 @@
+package io.filereplication.store;
+
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.ManifestView;
+import io.filereplication.disk.Names;
+import io.filereplication.store.LocalFiles.TrashStatus;
+import io.filereplication.trash.Trash;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+
+/**
+ * Decides which files a user has lost, and so belong into the {@link Trash}. <b>Only the log says what is lost:</b> each deleted or replaced
+ * entry is lost, unless the same change has {@linkplain Moves moved} it. It does not matter whether this node has published the file, or in
+ * which switches.
+ *
+ * <p>The decision is a claim in the file's {@link Kept} record, and the {@link Journal} makes it durable. A snapshot announces no changes, so the
+ * comparison that follows it supplies the published entries that are gone, and {@link #review} the unpublished ones.
+ *
+ * <p>Thread-safe. No method blocks or does I/O, because the thread that applies the log calls some.
+ */
+final class Losses {
+    /** With more records, only exceptions to the default are noted for published files, so that a mass delete needs no heap before its switches. */
+    private static final int MAX_RECORDS = 65_536;
+
+    private final Journal journal;
+    private final KeptFiles kept;
+    private final Trash trash;
+    private final StoreHost host;
+    private final ManifestView manifest;
+    /** The journal has the losses of unpublished files up to this log index. */
+    private final long journaledIndex;
+
+    private volatile boolean isReplaying = true;
+
+    Losses(Journal journal, KeptFiles kept, Trash trash, StoreHost host) {
+        this.journal = journal;
+        this.kept = kept;
+        this.trash = trash;
+        this.host = host;
+        this.manifest = host.manifest();
+        this.journaledIndex = journal.appliedIndex();
+    }
+
+    /** Takes over the decisions of earlier processes. Call this when the kept files are loaded. */
+    void load() {
+        for (Removed file :
+                journal.takeRemoved(() -> kept.all().map(Kept::removed).filter(Objects::nonNull))) {
+            kept.update(file.name(), known -> known.hasFile() ? decided(known, file) : known);
+        }
+    }
+
+    void opened() {
+        isReplaying = false;
+    }
+
+    private static Kept decided(Kept file, Removed removed) {
+        return file.with(removed.entry().path())
+                .with(file.claims().registered(null).withRemoved(removed));
+    }
+
+    private Removed removed(FileEntry entry, boolean isLost) {
+        return new Removed(
+                new DeletedFile(entry, Instant.ofEpochMilli(host.clock().millis())), isLost);
+    }
+
+    /** See {@link LocalFiles#deregistered}. Returns the unpublished files among {@code old}, for which no switch will follow. */
+    List<Kept> changed(List<FileEntry> old, List<FileEntry> puts) {
+        // A kept file may be newer than a replayed entry: a failed put can bring the bytes of a version that was
+        // destroyed.
+        boolean isJournaled = isReplaying && manifest.appliedIndex() < journaledIndex && journal.trusts(manifest);
+        Predicate<FileEntry> isMoved = Moves.among(old, puts);
+        List<Kept> unpublished = new ArrayList<>();
+        for (FileEntry entry : old) {
+            Removed removed = removed(entry, !isMoved.test(entry));
+            boolean isPublished = journal.isChanging(entry.path()) || journal.lists(entry);
+            boolean isNoted = isPublished && (kept.size() < MAX_RECORDS || !removed.isLost());
+            if (isJournaled && !isPublished) {
+                kept.claim(removed.name(), claims -> claims.registered(null));
+                continue;
+            }
+            Kept file = kept.update(
+                    removed.name(), known -> isNoted || !known.isVacant() ? decided(known, removed) : known);
+            if (file.hasFile() && !journal.has(entry)) {
+                journal.writeLater(removed);
+                unpublished.add(file);
+            }
+        }
+        if (kept.size() > 0) {
+            puts.forEach(this::registered);
+        }
+        return unpublished;
+    }
+
+    /** Notes the entry of a kept file, so that it is not taken for the garbage of a failed put if a snapshot skips its end. */
+    void registered(FileEntry entry) {
+        if (kept.get(Names.of(entry)) != null && !journal.lists(entry)) {
+            kept.update(
+                    Names.of(entry),
+                    file -> !file.hasFile()
+                                    || (file.removed() != null && file.removed().covers(entry))
+                            ? file
+                            : file.with(entry.path()).with(file.claims().registered(entry)));
+        }
+    }
+
+    /** See {@link LocalFiles#compared}. */
+    void compared(List<FileEntry> old, List<FileEntry> arrived) {
+        for (FileEntry moved : old.stream().filter(Moves.among(old, arrived)).toList()) {
+            kept.update(
+                    Names.of(moved),
+                    file -> file.removed() != null && file.removed().covers(moved)
+                            ? file
+                            : decided(file, removed(moved, false)));
+        }
+    }
+
+    /** Called before a switch records that these published files lose their paths. A file without a decision is lost. */
+    void leaving(List<FileEntry> old) {
+        for (FileEntry entry : old) {
+            Kept file = kept.update(Names.of(entry), known -> {
+                Removed logged = known.removed();
+                Removed removed = logged != null && logged.covers(entry)
+                        ? removed(logged.entry(), logged.isLost())
+                        : removed(entry, true);
+                return known.with(entry.path()).with(known.claims().withRemoved(removed));
+            });
+            Removed removed = Objects.requireNonNull(file.removed());
+            if (removed.isLost() != Names.isForTrash(entry) || !removed.entry().equals(entry)) {
+                journal.writeLater(removed);
+            }
+        }
+    }
+
+    /** Compares a record with the manifest, which may have changed without an announcement. Returns the current record. */
+    Kept review(Kept file) {
+        FilePath path = file.path();
+        FileEntry current = path == null ? null : manifest.get(path);
+        FileEntry same = current != null && Names.of(current).equals(file.name()) ? current : null;
+        FileEntry entry = file.claims().entry();
+        Removed removed = file.removed();
+        if (entry != null && same == null) {
+            Removed skipped = removed(entry, true);
+            Kept now = kept.update(
+                    file.name(), known -> entry.equals(known.claims().entry()) ? decided(known, skipped) : known);
+            if (skipped.equals(now.removed())) {
+                journal.writeLater(skipped);
+            }
+            return now;
+        }
+        boolean isBack = same != null && journal.has(same);
+        if (removed != null && (isBack || !(file.hasFile() || isAtPath(removed)))) {
+            return kept.update(
+                    file.name(),
+                    known -> known.equals(file) ? file.with(file.claims().withRemoved(null)) : known);
+        }
+        if (same != null && entry == null) {
+            registered(same);
+        }
+        return file;
+    }
+
+    /** Returns true if the switch that takes the file's path is still to come, or is running. */
+    boolean isAtPath(Removed file) {
+        return journal.isChanging(file.entry().path()) || journal.lists(file.entry());
+    }
+
+    // The trash as users see it: a lost file belongs to it while it waits in kept/.
+
+    /** The kept files that have lost their path, or never had it, with or without a user's loss. */
+    Stream<Removed> all() {
+        return kept.all().map(Kept::removed).filter(file -> file != null && !journal.lists(file.entry()));
+    }
+
+    private Stream<DeletedFile> waiting() {
+        // The files of another history stay until an operator has decided.
+        boolean isOff = trash.maxBytes() == 0 && journal.trusts(manifest);
+        return isOff ? Stream.of() : all().filter(Removed::isLost).map(Removed::file);
+    }
+
+    /** See {@link LocalFiles#deleted}. The stream reads the disk. */
+    Stream<DeletedFile> list(String prefix) {
+        return trash.list(prefix, waiting());
+    }
+
+    boolean isWaiting(FileEntry entry) {
+        Kept file = kept.get(Names.of(entry));
+        return file != null && file.removed() != null && file.removed().isLost() && !journal.lists(entry);
+    }
+
+    TrashStatus status() {
+        List<DeletedFile> waiting = waiting().toList();
+        return new TrashStatus(
+                waiting.size() + trash.files(),
+                waiting.stream().mapToLong(file -> file.entry().sizeBytes()).sum() + trash.bytes(),
+                Stream.concat(waiting.stream().map(DeletedFile::at), trash.oldest())
+                        .min(Instant::compareTo)
+                        .orElse(null),
+                trash.time(),
+                trash.maxBytes(),
+                trash.earlyFiles());
+    }
+}

@@ -1,0 +1,260 @@
+package io.filereplication.store;
+
+import static io.filereplication.store.StoreFixture.bytes;
+import static io.filereplication.store.StoreFixture.entry;
+import static io.filereplication.store.StoreFixture.put;
+import static io.filereplication.store.StoreFixture.served;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.filereplication.DeletedFile;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
+import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A claimed name never moves, and only the log says what is lost. */
+final class ClaimsTest {
+    private static final FilePath A = FilePath.of("a");
+    private static final byte[] ONE = bytes(100, 1);
+    private static final byte[] TWO = bytes(200, 2);
+    private static final byte[] LARGE = bytes((1 << 20) + 1, 3);
+    private static final FileEntry FIRST = entry("a", ONE, 1);
+    private static final FileEntry SECOND = entry("a", TWO, 2);
+
+    private final StoreFixture fixture = new StoreFixture();
+    private MemoryDisk disk = new MemoryDisk();
+    private Store store;
+
+    @BeforeEach
+    void start() throws StorageException {
+        fixture.scheduler.dropTimers();
+        store = fixture.start(disk);
+    }
+
+    private void hold(FileEntry entry, byte[] content) throws StorageException {
+        store.keep(List.of(StoreFixture.receive(store, entry, content)));
+        assertThat(store.hold(List.of(entry), false)).containsExactly(fixture.manifest.round());
+    }
+
+    /** Applies a put as the manifest does. */
+    private void apply(FileEntry entry) {
+        FileEntry old = fixture.manifest.get(entry.path());
+        fixture.manifest.register(entry);
+        store.deregistered(old == null ? List.of() : List.of(old), List.of(entry));
+    }
+
+    private void publish(FileEntry entry) {
+        assertThat(store.publish(List.of(entry)).files().get(0).result()).isEqualTo(LocalFiles.Result.PUBLISHED);
+    }
+
+    private void replaceByRename(byte[] content) {
+        disk.remove(A);
+        disk.place(A, content);
+    }
+
+    private void writeInPlace() throws StorageException {
+        try (Disk.Writer out = disk.write("a")) {
+            out.write(ByteBuffer.wrap(TWO), 0);
+        }
+    }
+
+    private List<FileEntry> trash() {
+        return store.deleted("").map(DeletedFile::entry).toList();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, true", "true, false", "false, true", "false, false"})
+    void aPutOrAPromiseKeepsItsBytesIfAnEqualPutIsPublishedAndReplaced(boolean isPromise, boolean hasLinks)
+            throws Exception {
+        if (!hasLinks) {
+            disk.refuseLinks();
+        }
+        if (isPromise) {
+            hold(FIRST, ONE);
+        }
+        PendingFile slow = isPromise ? null : put(store, "a", ONE);
+        apply(FIRST);
+        publish(FIRST);
+        replaceByRename(TWO);
+        store.collect();
+
+        if (slow != null) {
+            slow.requireIntact();
+        }
+        assertThat(served(store, FIRST)).isEqualTo(ONE);
+        assertThat(disk.list(Names.PARTIAL)).isEmpty();
+    }
+
+    @Test
+    void thePromiseOfAPublishedFileGetsItsOwnName() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        assertThat(disk.list(Names.KEPT)).as("a catch-up renames").isEmpty();
+        assertThat(store.hold(List.of(FIRST), true)).containsExactly(fixture.manifest.round());
+        replaceByRename(TWO);
+
+        assertThat(served(store, FIRST)).isEqualTo(ONE);
+    }
+
+    @Test
+    void aSecondNameGoesWithItsRoundAndNeedsNoScan() throws Exception {
+        hold(FIRST, ONE);
+        apply(FIRST);
+        publish(FIRST);
+        assertThat(disk.hasSecondName("a")).isTrue();
+        assertThat(fixture.scheduler.lastDelay()).isEqualTo(Duration.ofMinutes(1));
+        fixture.scheduler.fireTimers();
+
+        assertThat(disk.hasSecondName("a")).isFalse();
+        assertThat(trash()).isEmpty();
+        assertThat(fixture.scheduler.timers()).isZero();
+    }
+
+    @ParameterizedTest
+    @EnumSource(MemoryDisk.Loss.class)
+    void noPowerLossTakesBothNames(MemoryDisk.Loss loss) throws Exception {
+        FileEntry entry = entry("d/a", ONE, 1);
+        hold(entry, ONE);
+        apply(entry);
+        publish(entry);
+        List<MemoryDisk> crashes = new ArrayList<>();
+        disk.watch(new MemoryDisk.Watcher() {
+            @Override
+            public void changed(MemoryDisk changed) {
+                crashes.addAll(changed.powerLosses(loss));
+            }
+
+            @Override
+            public void syncs(MemoryDisk synced) {
+                crashes.addAll(synced.powerLosses(loss));
+            }
+        });
+        fixture.scheduler.fireTimers();
+
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+        assertThat(crashes).isNotEmpty();
+        for (MemoryDisk crashed : crashes) {
+            fixture.open(crashed).close();
+            assertThat(crashed.bytes("d/a")).isEqualTo(ONE);
+        }
+    }
+
+    @Test
+    void aWriteInPlaceFailsThePutThatSharesTheFile() throws Exception {
+        PendingFile slow = put(store, "a", ONE);
+        apply(FIRST);
+        publish(FIRST);
+        writeInPlace();
+
+        assertThatThrownBy(slow::requireIntact).hasMessageContaining("put the file again");
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+    }
+
+    @Test
+    void aSecondNameThatWasWrittenInPlaceIsNeitherPublishedNorRestorable() throws Exception {
+        hold(FIRST, ONE);
+        apply(FIRST);
+        publish(FIRST);
+        writeInPlace();
+        assertThat(store.isPublishable(FIRST)).isFalse();
+        try (PendingFile placed = store.keepPlaced(A)) {
+            apply(SECOND);
+            publish(SECOND);
+        }
+
+        assertThat(disk.bytes("a")).isEqualTo(TWO);
+        assertThat(trash()).isEmpty();
+        assertThat(disk.list(Names.KEPT)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aVersionThatIsReplacedBeforeItIsPublishedCanBeRestored(boolean isSkippedBySnapshot) throws Exception {
+        hold(FIRST, ONE);
+        apply(FIRST);
+        if (isSkippedBySnapshot) {
+            fixture.manifest.register(SECOND);
+            store.collect();
+        } else {
+            apply(SECOND);
+        }
+        assertThat(trash()).containsExactly(FIRST);
+        store.keep(List.of(StoreFixture.receive(store, SECOND, TWO)));
+        publish(SECOND);
+        disk = disk.losePower();
+        start();
+
+        assertThat(trash()).containsExactly(FIRST);
+    }
+
+    /** Both files have one content and one creation time, and one switch applies both changes. */
+    @Test
+    void aDeleteBesideAnEqualPutIsNoMove() throws Exception {
+        FileEntry twin = entry("b", ONE, 3);
+        fixture.pull(store, "a", ONE, 1);
+        fixture.manifest.delete(A, 2);
+        store.deregistered(List.of(FIRST), List.of());
+        apply(twin);
+        store.compared(List.of(FIRST), List.of(twin));
+        store.keep(List.of(StoreFixture.receive(store, twin, ONE)));
+        store.change(List.of(twin), List.of(A), () -> true);
+        assertThat(trash()).containsExactly(FIRST);
+        disk = disk.losePower();
+        start();
+
+        assertThat(trash()).containsExactly(FIRST);
+    }
+
+    @Test
+    void aFailedPutDoesNotBringBackAnEmptiedVersion() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        fixture.manifest.delete(A, 2);
+        store.remove(List.of(A));
+        fixture.scheduler.fireTimers();
+        assertThat(store.emptyTrash("", Duration.ZERO).files()).isOne();
+        hold(FIRST, ONE);
+        disk = disk.losePower();
+        fixture.manifest.applyUpTo(1);
+        store = fixture.open(disk);
+        store.deregistered(List.of(FIRST), List.of()); // the log is replayed
+
+        assertThat(trash()).isEmpty();
+    }
+
+    @Test
+    void eachChangeOfWhatCanBePublishedIsAnEvent() throws Exception {
+        List<Boolean> events = new ArrayList<>();
+        store.watchKept((path, isPublishable) -> events.add(isPublishable));
+        put(store, "a", ONE);
+        store.doubt(A, FIRST.sha256());
+        store.rehash(FIRST, bytes -> {});
+
+        assertThat(events).containsExactly(true, false, true);
+    }
+
+    @Test
+    void aFailedPutLeavesTheDigestsOfEqualFilesAndNoOthers() throws Exception {
+        FileEntry published = fixture.pull(store, "a", LARGE, 1);
+        disk.failReads(name -> name.contains(Names.DIGESTS));
+        disk.failWhen(
+                StorageException.Kind.INTERRUPTED, step -> step.startsWith("write") && step.contains(Names.DIGESTS));
+        assertThatThrownBy(() -> put(store, "b", LARGE)).isInstanceOf(StorageException.class);
+        disk.failReads(name -> false);
+        disk.failWhen(StorageException.Kind.INTERRUPTED, step -> false);
+        put(store, "c", bytes(LARGE.length, 4)).close();
+
+        assertThat(disk.list(Names.DIGESTS)).containsExactly(published.sha256().hex());
+    }
+}
