@@ -169,6 +169,42 @@ class ExistingProgramIT {
     }
 
     @Test
+    void getsFilesFromTheBuilderAndKeepsThemThroughARollbackAndASwitchToThePlugin() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        RaftGroup group = RaftGroup.valueOf(
+                id,
+                Stream.of(n1, n2)
+                        .map(each -> RaftPeer.newBuilder(each.peer)
+                                .setDataStreamAddress("")
+                                .build())
+                        .toList());
+        n1.startWithoutPlugin(group);
+        n2.startWithoutPlugin(group);
+        assertThat(increment(group)).isEqualTo(1);
+        for (ExistingProgram each : List.of(n1, n2)) {
+            each.close();
+            each.startWithBuilder(group);
+        }
+        put(n1, "a");
+        awaitFile(n2, "a");
+
+        Path ofFiles = n2.raft().resolve(n2.files().id().getUuid().toString());
+        n2.close();
+        assertThat(ofFiles.resolve("file-group")).isEmptyFile();
+        Path aside = Files.move(ofFiles, directory.resolve("aside"));
+        n2.startWithoutPlugin(group);
+        assertThat(increment(group)).isEqualTo(2);
+
+        n2.close();
+        Files.move(aside, ofFiles);
+        n2.start(group);
+        put(n2, "b");
+        awaitFile(n1, "b");
+        assertThat(n2.files().files().get(FilePath.of("a"))).isNotNull();
+    }
+
+    @Test
     @Tag("slow")
     void membersThatStopBeforeTheFirstElectionStillGetFilesAndSoDoesAListener() throws Exception {
         ExistingProgram n1 = member("n1");

@@ -1,0 +1,164 @@
+package io.filereplication.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.disk.Trees;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.node.control.ExitCode;
+import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.plugin.FileReplicationServer;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The runbook's commands on the servers of an application. */
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
+class EmbeddedCommandsTest {
+    private static final Duration TIMEOUT = Duration.ofSeconds(90);
+
+    @TempDir
+    Path directory;
+
+    private final RaftGroupId id = RaftGroupId.randomId();
+    private final Map<EmbeddedMember, FileReplicationServer> running = new HashMap<>();
+
+    @AfterEach
+    void stop() {
+        running.values().forEach(FileReplicationServer::close);
+        running.clear();
+    }
+
+    private void start(EmbeddedMember member, FileReplicationServer.Builder builder) throws IOException {
+        FileReplicationServer server = builder.build();
+        running.put(member, server);
+        server.start();
+    }
+
+    private static Said fr(EmbeddedMember member, Object... words) {
+        List<String> arguments = new ArrayList<>();
+        for (Object word : words) {
+            arguments.add(word.toString());
+        }
+        arguments.addAll(List.of("--dir", member.data().toString()));
+        return Said.run("", arguments);
+    }
+
+    private void put(EmbeddedMember member, String path) throws IOException {
+        fr(member, "put", Files.writeString(directory.resolve("source"), path), path)
+                .succeeds();
+    }
+
+    private static void awaitHealthy(EmbeddedMember member) {
+        await().atMost(TIMEOUT)
+                .pollInterval(Duration.ofMillis(500))
+                .untilAsserted(() -> fr(member, "status", "--check").succeeds());
+    }
+
+    @Test
+    void anOperatorRestoresFilesAndRecoversFromTheLossOfTheQuorum() throws Exception {
+        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
+        EmbeddedMember n2 = EmbeddedMember.of("n2", directory);
+        RaftGroup group = RaftGroup.valueOf(id, n1.peer(), n2.peer());
+        // The command must find the log in the second directory too.
+        RaftProperties ofFirst = n1.properties();
+        RaftServerConfigKeys.setStorageDir(
+                ofFirst, List.of(directory.resolve("other").toFile(), n1.raft().toFile()));
+        start(n1, n1.builder(group));
+        start(n2, n2.builder(group));
+        awaitHealthy(n1);
+        String ofFiles = running.get(n1).group(id).id().getUuid().toString();
+        assertThat(fr(n2, "status", "--json").out()).contains(ofFiles);
+
+        put(n1, "a");
+        put(n1, "b");
+        assertThat(fr(n2, "get", "b", "-", "--wait", "1m").succeeds().out()).isEqualTo("b");
+        Path backups = directory.resolve("backups");
+        fr(n2, "backup", backups).succeeds();
+        fr(n1, "rm", "a").succeeds();
+        fr(n1, "restore", "a").succeeds();
+        fr(n1, "rm", "b").succeeds();
+        fr(n1, "trash", "empty", "b").succeeds();
+        assertThat(fr(n1, "ls").succeeds().out()).doesNotContainPattern("(?m)\\bb$");
+        fr(n1, "restore", "--from", backups, "b").succeeds();
+        fr(n1, "verify").succeeds();
+        assertThat(fr(n1, "member", "recover").err()).contains("stop the node first");
+
+        stop();
+        Trees.delete(n2.raft().resolve(ofFiles));
+        n1.builder(group).setProperties(ofFirst).build().close();
+        assertThat(fr(n1, "member", "recover").succeeds().out()).contains("n1, n2", "files       2", "Nothing was");
+        assertThat(fr(n1, "member", "recover", "--force").succeeds().out())
+                .contains("without the directory " + ofFiles);
+        start(n1, n1.builder(group));
+        put(n1, "c");
+        start(n2, n2.builder(group));
+
+        await().atMost(TIMEOUT)
+                .untilAsserted(
+                        () -> assertThat(fr(n2, "status", "--local").out()).contains("belong to the history"));
+        fr(n2, "catch-up").succeeds();
+        fr(n2, "verify", "--accept").succeeds();
+        awaitHealthy(n2);
+        put(n2, "d");
+        for (String path : List.of("a", "b", "c", "d")) {
+            assertThat(fr(n2, "get", path, "-", "--wait", "1m").succeeds().out())
+                    .isEqualTo(path);
+        }
+    }
+
+    @Test
+    void aRecoveryThatCouldLoseSomethingIsRejected() throws Exception {
+        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
+        RaftGroup group = RaftGroup.valueOf(id, n1.peer());
+        n1.builder(group)
+                .configureGroups(settings -> settings.withFilter((path, attributes) -> false))
+                .build()
+                .close();
+        Said filtered = fr(n1, "member", "recover", "--force");
+        EmbeddedMember n2 = EmbeddedMember.of("n2", directory);
+        n2.builder(RaftGroup.valueOf(id, n2.peer()))
+                .configureGroups(settings -> settings.withManifest(new Manifest(id)))
+                .build()
+                .close();
+        Said inside = fr(n2, "member", "recover", "--force");
+
+        assertThat(List.of(filtered.code(), inside.code())).containsOnly(ExitCode.USAGE.number());
+        assertThat(filtered.err()).contains("has a filter");
+        assertThat(inside.err()).contains("inside the application's state machine");
+    }
+
+    @Test
+    void aSurvivorWithoutItsLogNeedsItsAddress() throws Exception {
+        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
+        RaftGroup group = RaftGroup.valueOf(id, n1.peer());
+        start(n1, n1.builder(group));
+        put(n1, "a");
+        String ofFiles = running.get(n1).group(id).id().getUuid().toString();
+        stop();
+        Trees.delete(n1.raft().resolve(ofFiles));
+
+        assertThat(fr(n1, "member", "recover", "--force").err()).contains("has no address of n1", ofFiles);
+        String peer = "n1=" + n1.peer().getAddress() + ":" + n1.dataPort();
+        fr(n1, "member", "recover", "--force", "--id", "n1", "--peer", peer, "--group", ofFiles, "--raft", n1.raft())
+                .succeeds();
+
+        start(n1, n1.builder(group));
+        put(n1, "b");
+        assertThat(fr(n1, "get", "a", "-").succeeds().out()).isEqualTo("a");
+    }
+}
