@@ -4,7 +4,6 @@ import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.stream.DataStreamAddresses;
-import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -17,7 +16,6 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
-import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftConfiguration;
@@ -33,8 +31,7 @@ import org.jspecify.annotations.Nullable;
  * replace that file.
  */
 public final class RaftMembership implements Membership, DataStreamAddresses {
-    private final Supplier<@Nullable RaftServer> server;
-    private final RaftGroupId group;
+    private final Supplier<RaftServer.@Nullable Division> division;
     /** Addresses that take precedence over those in the configuration. */
     private final Map<RaftPeerId, RaftPeer> addresses;
     /** Cache of the members, which are needed for every file. A configuration object never changes, so the cache is valid for the same object. */
@@ -44,9 +41,9 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     private record Seen(@Nullable RaftConfiguration configuration, Set<NodeId> members, Set<NodeId> voters) {}
 
-    public RaftMembership(Supplier<@Nullable RaftServer> server, RaftGroupId group, Collection<RaftPeer> addresses) {
-        this.server = server;
-        this.group = group;
+    /** {@code division} returns null while the server does not serve the group. */
+    public RaftMembership(Supplier<RaftServer.@Nullable Division> division, Collection<RaftPeer> addresses) {
+        this.division = division;
         this.addresses = addresses.stream().collect(Collectors.toMap(RaftPeer::getId, peer -> peer));
     }
 
@@ -78,16 +75,11 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     /** Returns true if the log's committed entries make {@code id} a member. */
     public boolean isCommittedMember(RaftPeerId id) {
-        RaftServer running = server.get();
-        try {
-            RaftServer.Division division = running == null ? null : running.getDivision(group);
-            return division != null
-                    && division.getRaftConf().getPeer(id, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null
-                    && division.getRaftLog().getLastCommittedIndex()
-                            >= division.getRaftConf().getLogEntryIndex();
-        } catch (IOException e) {
-            return false;
-        }
+        RaftServer.Division served = division.get();
+        return served != null
+                && served.getRaftConf().getPeer(id, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null
+                && served.getRaftLog().getLastCommittedIndex()
+                        >= served.getRaftConf().getLogEntryIndex();
     }
 
     private static Set<NodeId> membersOf(RaftConfiguration configuration) {
@@ -164,17 +156,9 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     }
 
     private @Nullable RaftConfiguration configuration() {
-        RaftServer running = server.get();
-        if (running == null) {
-            return null;
-        }
-        try {
-            RaftConfiguration configuration = running.getDivision(group).getRaftConf();
-            // A listener that waits to be added lists only itself, and is no member yet.
-            return configuration.getCurrentPeers().isEmpty() ? null : configuration;
-        } catch (IOException e) {
-            // This server does not serve the group (any more), so this node knows no members.
-            return null;
-        }
+        RaftServer.Division served = division.get();
+        RaftConfiguration configuration = served == null ? null : served.getRaftConf();
+        // A listener that waits to be added lists only itself, and is no member yet.
+        return configuration == null || configuration.getCurrentPeers().isEmpty() ? null : configuration;
     }
 }

@@ -80,7 +80,7 @@ final class GroupRaft {
         SharedParts node = context.node();
         GroupSettings settings = context.settings();
         NodeId self = context.self();
-        members = new RaftMembership(context.server()::get, settings.group(), settings.addresses());
+        members = new RaftMembership(context::division, settings.addresses());
         Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(

@@ -68,9 +68,8 @@ final class GroupStatus {
         Supplier<Numbers> shipping = snapshots.numbers(group);
         local = new LocalStatus(
                 self,
-                group,
-                context.server()::get,
-                raft.members()::all,
+                context::division,
+                raft.members()::where,
                 raft.health(),
                 manifest,
                 puller,

@@ -6,7 +6,6 @@ import io.filereplication.log.Reasons;
 import io.filereplication.status.proto.StatusProtocol.ExcludedProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.PathsProto;
-import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.BitSet;
@@ -68,11 +67,8 @@ public final class Exclusions {
     private NodeStatusProto request(NodeId member, List<FilePath> paths) throws IOException, InterruptedException {
         PathsProto.Builder wanted = PathsProto.newBuilder();
         paths.forEach(path -> wanted.addPaths(ByteString.copyFrom(path.toUtf8())));
-        ByteString request = StatusRequestProto.newBuilder()
-                .setMagic(StatusMessages.MAGIC)
-                .setExcluded(wanted)
-                .build()
-                .toByteString();
+        ByteString request =
+                StatusMessages.newRequest().setExcluded(wanted).build().toByteString();
         return NodeStatusProto.parseFrom(await(transport.apply(member, request)));
     }
 

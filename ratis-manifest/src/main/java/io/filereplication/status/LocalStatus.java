@@ -17,7 +17,6 @@ import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Ticker;
 import io.filereplication.workaround.PrivateAccess;
-import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -29,8 +28,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
-import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftConfiguration;
@@ -41,9 +40,8 @@ import org.jspecify.annotations.Nullable;
 /** Reports the status of this node. Thread-safe. Reads only memory, so any thread of Ratis may call it. */
 public final class LocalStatus {
     private final NodeId self;
-    private final RaftGroupId group;
-    private final Supplier<@Nullable RaftServer> server;
-    private final Supplier<List<RaftPeer>> peers;
+    private final Supplier<RaftServer.@Nullable Division> served;
+    private final UnaryOperator<RaftPeer> where;
     private final RaftHealth raft;
     private final Manifest manifest;
     private final Puller puller;
@@ -59,12 +57,11 @@ public final class LocalStatus {
     /** The space on the disk of the files. */
     public record Space(long freeBytes, long totalBytes) {}
 
-    /** Creates the status of {@code group} on the node {@code self}. {@code server} returns null until the server runs, and {@code peers} the members with the addresses that this node uses. */
+    /** {@code served} returns null while the server does not serve the group, and {@code where} a member with the addresses that this node uses. */
     public LocalStatus(
             NodeId self,
-            RaftGroupId group,
-            Supplier<@Nullable RaftServer> server,
-            Supplier<List<RaftPeer>> peers,
+            Supplier<RaftServer.@Nullable Division> served,
+            UnaryOperator<RaftPeer> where,
             RaftHealth raft,
             Manifest manifest,
             Puller puller,
@@ -74,9 +71,8 @@ public final class LocalStatus {
             Supplier<Optional<Problem>> writeProblem,
             Ticker time) {
         this.self = self;
-        this.group = group;
-        this.server = server;
-        this.peers = peers;
+        this.served = served;
+        this.where = where;
         this.raft = raft;
         this.manifest = manifest;
         this.puller = puller;
@@ -189,15 +185,9 @@ public final class LocalStatus {
     }
 
     private RaftServer.@Nullable Division division() {
-        RaftServer running = server.get();
-        try {
-            RaftServer.Division division = running == null ? null : running.getDivision(group);
-            // Ratis sets the first role when it has opened the log. Until then, other calls throw.
-            return division == null || division.getInfo().getCurrentRole() == null ? null : division;
-        } catch (IOException e) {
-            // The group is being closed or was removed, so the status contains nothing about Raft.
-            return null;
-        }
+        RaftServer.Division division = served.get();
+        // Ratis sets the first role when it has opened the log. Until then, other calls throw.
+        return division == null || division.getInfo().getCurrentRole() == null ? null : division;
     }
 
     private static NodeStatus.Role role(RaftServer.@Nullable Division division) {
@@ -224,13 +214,9 @@ public final class LocalStatus {
     }
 
     private void add(Collection<RaftPeer> configured, boolean listeners, List<NodeStatus.Member> members) {
-        List<RaftPeer> known = peers.get();
         for (RaftPeer member : configured) {
             // The configuration keeps the old addresses of a member that has moved.
-            RaftPeer peer = known.stream()
-                    .filter(each -> each.getId().equals(member.getId()))
-                    .findFirst()
-                    .orElse(member);
+            RaftPeer peer = where.apply(member);
             members.add(new NodeStatus.Member(
                     RaftIds.nodeId(peer),
                     Objects.requireNonNullElse(peer.getAddress(), ""),

@@ -1,10 +1,15 @@
 package io.filereplication.status;
 
+import static io.filereplication.status.StatusMessages.encode;
+import static io.filereplication.status.StatusMessages.peer;
+
+import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -30,7 +35,19 @@ public record MemberRequests(
     /** Returns nothing if the bytes are no member's request, and an empty reply to a request that only a newer build knows. */
     public Optional<ByteString> handle(ByteString request) {
         return Optional.ofNullable(StatusMessages.parseRequest(request))
-                .map(parsed -> StatusMessages.handle(
-                        parsed, status::node, status::file, log, joins, status::exclusions, term, emptyTrash, reach));
+                .map(parsed -> switch (parsed.getRequestCase()) {
+                    case NODE -> encode(status.node());
+                    case PATH ->
+                        encode(status.file(FilePath.ofUtf8(parsed.getPath().toByteArray())));
+                    case LOG_FOR -> encode(log.apply(NodeId.of(parsed.getLogFor())));
+                    case JOIN -> encode(joins.apply(peer(parsed.getJoin(), RaftPeerRole.FOLLOWER)));
+                    case JOIN_AS_LISTENER ->
+                        encode(joins.apply(peer(parsed.getJoinAsListener(), RaftPeerRole.LISTENER)));
+                    case EXCLUDED -> status.exclusions(parsed.getExcluded());
+                    case TERM -> TermReport.encode(term.get());
+                    case EMPTY_TRASH -> emptyTrash.apply(parsed);
+                    case REACH -> reach.get().encode();
+                    case REQUEST_NOT_SET -> StatusMessages.UNKNOWN_REQUEST;
+                });
     }
 }

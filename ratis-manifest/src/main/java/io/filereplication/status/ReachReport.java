@@ -3,10 +3,8 @@ package io.filereplication.status;
 import io.filereplication.NodeId;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.ReachProto;
-import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.jspecify.annotations.Nullable;
@@ -23,11 +21,8 @@ import org.jspecify.annotations.Nullable;
 public record ReachReport(
         NodeId id, boolean mayLead, int links, Set<NodeId> reached, Set<NodeId> raftBlocked, Set<NodeId> dataBlocked) {
     /** The request for a report. */
-    public static final ByteString REQUEST = StatusRequestProto.newBuilder()
-            .setMagic(StatusMessages.MAGIC)
-            .setReach(true)
-            .build()
-            .toByteString();
+    public static final ByteString REQUEST =
+            StatusMessages.newRequest().setReach(true).build().toByteString();
 
     /** Returns true if either port of {@code voter} is blocked for this member. */
     public boolean isBlocked(NodeId voter) {
@@ -59,9 +54,9 @@ public record ReachReport(
                             NodeId.of(message.getId()),
                             message.getMayLead(),
                             message.getLinks(),
-                            named(message.getReachedList()),
-                            named(message.getRaftBlockedList()),
-                            named(message.getDataBlockedList()));
+                            StatusMessages.nodeIds(message.getReachedList()),
+                            StatusMessages.nodeIds(message.getRaftBlockedList()),
+                            StatusMessages.nodeIds(message.getDataBlockedList()));
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             return null;
         }
@@ -69,9 +64,5 @@ public record ReachReport(
 
     private static List<String> names(Set<NodeId> ids) {
         return ids.stream().map(NodeId::value).toList();
-    }
-
-    private static Set<NodeId> named(List<String> names) {
-        return names.stream().map(NodeId::of).collect(Collectors.toSet());
     }
 }

@@ -14,7 +14,6 @@ import io.filereplication.status.proto.StatusProtocol.JoiningProto;
 import io.filereplication.status.proto.StatusProtocol.LsnProto;
 import io.filereplication.status.proto.StatusProtocol.MemberProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
-import io.filereplication.status.proto.StatusProtocol.PathsProto;
 import io.filereplication.status.proto.StatusProtocol.ProblemProto;
 import io.filereplication.status.proto.StatusProtocol.ProcessProto;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
@@ -22,10 +21,10 @@ import io.filereplication.status.proto.StatusProtocol.TrashProto;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
-import java.util.function.Function;
-import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -42,7 +41,7 @@ public final class StatusMessages {
     /** The reply to a request that this build does not know. */
     static final ByteString UNKNOWN_REQUEST = ByteString.EMPTY;
 
-    static final int MAGIC = 0x4d525101;
+    private static final int MAGIC = 0x4d525101;
     /** Stands for a leader whose name does not matter. */
     private static final String UNNAMED = "-";
 
@@ -53,7 +52,7 @@ public final class StatusMessages {
      * null.
      */
     static ByteString request(@Nullable FilePath path) {
-        StatusRequestProto.Builder request = StatusRequestProto.newBuilder().setMagic(MAGIC);
+        StatusRequestProto.Builder request = newRequest();
         if (path == null) {
             request.setNode(true);
         } else {
@@ -64,11 +63,7 @@ public final class StatusMessages {
 
     /** Encodes a request for the description of the member's log. */
     public static ByteString requestLog(NodeId requester) {
-        return StatusRequestProto.newBuilder()
-                .setMagic(MAGIC)
-                .setLogFor(requester.value())
-                .build()
-                .toByteString();
+        return newRequest().setLogFor(requester.value()).build().toByteString();
     }
 
     /** Encodes the request of {@code joining} to become a member with its startup role. */
@@ -77,8 +72,9 @@ public final class StatusMessages {
                 .setId(joining.getId().toString())
                 .setAddress(joining.getAddress())
                 .setDataStreamAddress(joining.getDataStreamAddress());
-        StatusRequestProto.Builder request = StatusRequestProto.newBuilder().setMagic(MAGIC);
-        return (RaftIds.isListener(joining) ? request.setJoinAsListener(member) : request.setJoin(member))
+        return (RaftIds.isListener(joining)
+                        ? newRequest().setJoinAsListener(member)
+                        : newRequest().setJoin(member))
                 .build()
                 .toByteString();
     }
@@ -96,31 +92,6 @@ public final class StatusMessages {
         } catch (InvalidProtocolBufferException e) {
             return null;
         }
-    }
-
-    /** Dispatches a request to its handler, and encodes the reply. */
-    static ByteString handle(
-            StatusRequestProto request,
-            Supplier<NodeStatus> node,
-            Function<FilePath, FileStatus> file,
-            Function<NodeId, MemberLog> log,
-            Function<RaftPeer, JoinReply> joins,
-            Function<PathsProto, ByteString> excluded,
-            Supplier<@Nullable TermReport> term,
-            Function<StatusRequestProto, ByteString> emptyTrash,
-            Supplier<ReachReport> reach) {
-        return switch (request.getRequestCase()) {
-            case NODE -> encode(node.get());
-            case PATH -> encode(file.apply(FilePath.ofUtf8(request.getPath().toByteArray())));
-            case LOG_FOR -> encode(log.apply(NodeId.of(request.getLogFor())));
-            case JOIN -> encode(joins.apply(peer(request.getJoin(), RaftPeerRole.FOLLOWER)));
-            case JOIN_AS_LISTENER -> encode(joins.apply(peer(request.getJoinAsListener(), RaftPeerRole.LISTENER)));
-            case EXCLUDED -> excluded.apply(request.getExcluded());
-            case TERM -> TermReport.encode(term.get());
-            case EMPTY_TRASH -> emptyTrash.apply(request);
-            case REACH -> reach.get().encode();
-            case REQUEST_NOT_SET -> UNKNOWN_REQUEST;
-        };
     }
 
     public static ByteString encode(NodeStatus status) {
@@ -186,13 +157,21 @@ public final class StatusMessages {
         return message.build().toByteString();
     }
 
-    public static NodeStatus decodeNode(ByteString bytes) {
-        NodeStatusProto message;
+    /** Parses a reply. {@code expected} names it in the error. */
+    private static NodeStatusProto parse(ByteString bytes, String expected) {
         try {
-            message = NodeStatusProto.parseFrom(bytes);
+            return NodeStatusProto.parseFrom(bytes);
         } catch (InvalidProtocolBufferException e) {
-            throw new IllegalArgumentException("Not the status of a node: " + bytes.size() + " bytes", e);
+            throw new IllegalArgumentException("Not " + expected + ": " + bytes.size() + " bytes", e);
         }
+    }
+
+    static Set<NodeId> nodeIds(List<String> names) {
+        return names.stream().map(NodeId::of).collect(Collectors.toSet());
+    }
+
+    public static NodeStatus decodeNode(ByteString bytes) {
+        NodeStatusProto message = parse(bytes, "the status of a node");
         // Sorted, because a protobuf map has no order.
         Map<String, Long> statistics = new TreeMap<>(message.getStatisticsMap());
         return new NodeStatus(
@@ -297,39 +276,35 @@ public final class StatusMessages {
 
     /** Decodes the description of a log. Older builds reply with their status, which has no history. */
     public static MemberLog decodeLog(ByteString bytes) {
-        try {
-            NodeStatusProto message = NodeStatusProto.parseFrom(bytes);
-            // After a restart, some older builds name the log's history, but say that nothing is committed yet.
-            boolean hasEntries = message.getCommittedIndex() > 0
-                    || !message.getHistory().isEmpty()
-                    || !message.getNextHistory().isEmpty();
-            return new MemberLog(
-                    NodeId.of(message.getId()),
-                    hasEntries,
-                    message.hasHistory() ? message.getHistory() : null,
-                    message.getNextHistory(),
-                    message.getMembersList().stream()
-                            .map(member -> NodeId.of(member.getId()))
-                            .collect(Collectors.toSet()),
-                    !message.getLeader().isEmpty(),
-                    message.getHasRequester(),
-                    message.getRequesterIndex() - 1,
-                    message.getAbstains(),
-                    message.getCommitsList().stream()
-                            .limit(MemberLog.MAX_COMMITS)
-                            .map(commit ->
-                                    new MemberLog.Commit(commit.getTerm(), commit.getIndex(), commit.getFingerprint()))
-                            .toList(),
-                    message.getMembersList().stream()
-                            .filter(MemberProto::getListener)
-                            .map(member -> NodeId.of(member.getId()))
-                            .collect(Collectors.toSet()));
-        } catch (InvalidProtocolBufferException e) {
-            throw new IllegalArgumentException("Not an answer about a log: " + bytes.size() + " bytes", e);
-        }
+        NodeStatusProto message = parse(bytes, "an answer about a log");
+        // After a restart, some older builds name the log's history, but say that nothing is committed yet.
+        boolean hasEntries = message.getCommittedIndex() > 0
+                || !message.getHistory().isEmpty()
+                || !message.getNextHistory().isEmpty();
+        return new MemberLog(
+                NodeId.of(message.getId()),
+                hasEntries,
+                message.hasHistory() ? message.getHistory() : null,
+                message.getNextHistory(),
+                message.getMembersList().stream()
+                        .map(member -> NodeId.of(member.getId()))
+                        .collect(Collectors.toSet()),
+                !message.getLeader().isEmpty(),
+                message.getHasRequester(),
+                message.getRequesterIndex() - 1,
+                message.getAbstains(),
+                message.getCommitsList().stream()
+                        .limit(MemberLog.MAX_COMMITS)
+                        .map(commit ->
+                                new MemberLog.Commit(commit.getTerm(), commit.getIndex(), commit.getFingerprint()))
+                        .toList(),
+                message.getMembersList().stream()
+                        .filter(MemberProto::getListener)
+                        .map(member -> NodeId.of(member.getId()))
+                        .collect(Collectors.toSet()));
     }
 
-    private static RaftPeer peer(MemberProto member, RaftPeerRole role) {
+    static RaftPeer peer(MemberProto member, RaftPeerRole role) {
         return RaftPeer.newBuilder()
                 .setStartupRole(role)
                 .setId(NodeId.of(member.getId()).value())
@@ -349,12 +324,8 @@ public final class StatusMessages {
      * Decodes the reply to a join request. Builds that do not know the request send an empty reply, or their status.
      */
     public static JoinReply decodeJoin(ByteString bytes) {
-        try {
-            JoiningProto reply = NodeStatusProto.parseFrom(bytes).getJoining();
-            return new JoinReply(reply.getState(), reply.getWorking());
-        } catch (InvalidProtocolBufferException e) {
-            throw new IllegalArgumentException("Not an answer to a request to join: " + bytes.size() + " bytes", e);
-        }
+        JoiningProto reply = parse(bytes, "an answer to a request to join").getJoining();
+        return new JoinReply(reply.getState(), reply.getWorking());
     }
 
     private static NodeStatus.Role role(String name) {

@@ -3,10 +3,8 @@ package io.filereplication.status;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
-import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import io.filereplication.status.proto.StatusProtocol.TermProto;
 import java.util.Collection;
-import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
@@ -33,11 +31,8 @@ import org.jspecify.annotations.Nullable;
 public record TermReport(
         NodeId id, UUID history, long term, @Nullable Lead lead) {
     /** The request for a report. */
-    public static final ByteString REQUEST = StatusRequestProto.newBuilder()
-            .setMagic(StatusMessages.MAGIC)
-            .setTerm(true)
-            .build()
-            .toByteString();
+    public static final ByteString REQUEST =
+            StatusMessages.newRequest().setTerm(true).build().toByteString();
 
     /**
      * The state of a leader.
@@ -127,15 +122,11 @@ public record TermReport(
                             message.hasCommitIndex()
                                     ? new Lead(
                                             message.getCommitIndex(),
-                                            named(message.getVotersList()),
-                                            named(message.getOldVotersList()))
+                                            StatusMessages.nodeIds(message.getVotersList()),
+                                            StatusMessages.nodeIds(message.getOldVotersList()))
                                     : null);
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             return null;
         }
-    }
-
-    private static Set<NodeId> named(List<String> names) {
-        return names.stream().map(NodeId::of).collect(Collectors.toSet());
     }
 }

@@ -110,19 +110,9 @@ class StatusMessagesTest {
     /** A reply to a request of another kind would be misread. */
     @Test
     void aRequestOfANewerBuildGetsAnEmptyReply() {
-        FileStatus file = new FileStatus(N1, 9, new Lsn(4, 1), null);
-        StatusRequestProto known = StatusMessages.parseRequest(StatusMessages.request(PATH));
-        assertThat(StatusMessages.handle(
-                        known,
-                        StatusMessagesTest::full,
-                        path -> file,
-                        requester -> null,
-                        joining -> null,
-                        paths -> null,
-                        () -> null,
-                        request -> null,
-                        () -> null))
-                .isEqualTo(StatusMessages.encode(file));
+        MemberRequests requests = new MemberRequests(null, MemberLog::unknown, null, null, null, null);
+        StatusRequestProto known = StatusMessages.parseRequest(StatusMessages.requestLog(N1));
+        assertThat(requests.handle(known.toByteString())).contains(StatusMessages.encode(MemberLog.unknown(N1)));
 
         StatusRequestProto newer = known.toBuilder()
                 .clearRequest()
@@ -132,17 +122,7 @@ class StatusMessagesTest {
                                 UnknownFieldSet.Field.newBuilder().addVarint(1).build())
                         .build())
                 .build();
-        assertThat(StatusMessages.handle(
-                        newer,
-                        StatusMessagesTest::full,
-                        path -> file,
-                        requester -> null,
-                        joining -> null,
-                        paths -> null,
-                        () -> null,
-                        request -> null,
-                        () -> null))
-                .isEqualTo(StatusMessages.UNKNOWN_REQUEST);
+        assertThat(requests.handle(newer.toByteString())).contains(StatusMessages.UNKNOWN_REQUEST);
     }
 
     /** Damaged bytes either decode to a status or fail with an {@link IllegalArgumentException}. */
