@@ -29,7 +29,7 @@ import org.apache.ratis.util.TimeDuration;
  *   <li>{@code bandwidth.out.per-peer} is at most {@code bandwidth.out}.
  *   <li>Each bandwidth lets a chunk of 1 MiB through within {@code fetch.progress.timeout}.
  *   <li>If set, {@code fetch.connect.timeout} is at most the response timeout, and {@code fetch.response.timeout} at most the progress timeout.
- *   <li>{@code raft.server.log.appender.buffer.byte-limit} is at least 64 KiB, so that a log entry of the manifest fits.
+ *   <li>Ratis's byte limits for the log's appender, its queue and pending writes are at least 64 KiB, so that a log entry of the manifest fits.
  * </ul>
  */
 public interface FileReplicationConfigKeys {
