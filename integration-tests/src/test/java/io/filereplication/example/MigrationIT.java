@@ -1,6 +1,7 @@
 package io.filereplication.example;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
@@ -8,6 +9,7 @@ import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
+import io.filereplication.TooFewCopiesException;
 import io.filereplication.cluster.Member;
 import io.filereplication.cluster.TestCluster;
 import java.io.IOException;
@@ -234,6 +236,7 @@ class MigrationIT {
         n(2).restart(true);
         cluster.transferLeadership(n(2));
         n(2).awaitMissing("n3");
+        assertThatThrownBy(() -> putWithRow(n(2), 2)).isInstanceOf(TooFewCopiesException.class);
         addRow(2);
 
         n(1).restart(false);
