@@ -205,9 +205,9 @@ class MigrationIT {
                 .as("the old program's snapshot")
                 .isNotNull();
         n(1).awaitMissing("n2,n3");
-        addRow(2);
 
         n(2).restart(true);
+        addRow(2); // Ratis's transfer gets stuck unless the leader has reconnected.
         cluster.transferLeadership(n(2));
         n(2).awaitMissing("n3");
         assertNoEntry(n(2));
@@ -234,10 +234,10 @@ class MigrationIT {
         addRow(1);
         n(1).restart(true);
         n(2).restart(true);
+        addRow(2);
         cluster.transferLeadership(n(2));
         n(2).awaitMissing("n3");
-        assertThatThrownBy(() -> putWithRow(n(2), 2)).isInstanceOf(TooFewCopiesException.class);
-        addRow(2);
+        assertThatThrownBy(() -> putWithRow(n(2), 3)).isInstanceOf(TooFewCopiesException.class);
 
         n(1).restart(false);
 
