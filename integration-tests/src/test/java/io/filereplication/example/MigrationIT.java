@@ -19,9 +19,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.Message;
@@ -145,7 +148,8 @@ class MigrationIT {
             return upgraded.group().manifest().history() != null;
         }
 
-        void awaitMissing(String names) {
+        void awaitMissing(Program... missing) {
+            String names = Stream.of(missing).map(Member::id).sorted().collect(Collectors.joining(","));
             cluster.await(
                     id() + " waits for " + names,
                     () -> upgraded.group().members().here().problemDetails().stream()
@@ -199,17 +203,18 @@ class MigrationIT {
     void theFirstEntryWaitsForTheLastMember() throws Exception {
         cluster.start();
         addRow(1);
+        Collections.swap(members, 2, members.indexOf((Program) cluster.leader())); // The leader is upgraded last.
 
         n(1).restart(true);
         assertThat(n(1).upgraded.stateMachine().getLatestSnapshot())
                 .as("the old program's snapshot")
                 .isNotNull();
-        n(1).awaitMissing("n2,n3");
+        n(1).awaitMissing(n(2), n(3));
 
         n(2).restart(true);
         addRow(2); // Ratis's transfer gets stuck unless the leader has reconnected.
         cluster.transferLeadership(n(2));
-        n(2).awaitMissing("n3");
+        n(2).awaitMissing(n(3));
         assertNoEntry(n(2));
         addRow(3);
 
@@ -236,14 +241,14 @@ class MigrationIT {
         n(2).restart(true);
         addRow(2);
         cluster.transferLeadership(n(2));
-        n(2).awaitMissing("n3");
+        n(2).awaitMissing(n(3));
         assertThatThrownBy(() -> putWithRow(n(2), 3)).isInstanceOf(TooFewCopiesException.class);
 
         n(1).restart(false);
 
-        n(2).awaitMissing("n1,n3");
+        n(2).awaitMissing(n(1), n(3));
         n(3).restart(true);
-        n(2).awaitMissing("n1");
+        n(2).awaitMissing(n(1));
         assertNoEntry(n(2));
         addRow(3);
     }
@@ -257,7 +262,7 @@ class MigrationIT {
         n(1).restart(true);
         n(2).restart(true);
         Program follower = (Program) cluster.followers().get(0);
-        follower.awaitMissing("n3");
+        follower.awaitMissing(n(3));
 
         follower.upgraded.group().forceFirstEntry();
 

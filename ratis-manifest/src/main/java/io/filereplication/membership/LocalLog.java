@@ -78,14 +78,15 @@ final class LocalLog {
         return LogHistory.upTo(log.getNextIndex() - 1, manifest, log);
     }
 
-    /** Returns true if the log may have entries of an application from before the present term. A purged entry counts as one. */
+    /** Returns true if the log may have entries of an application, except those that this leader has appended. A purged entry counts as one. */
     boolean hadApplicationData() {
-        long term = division.getInfo().getCurrentTerm();
         try {
-            for (long index = 0; !hadData && index < log.getNextIndex(); index++) {
+            long end = log.getNextIndex(); // before the role, because this node may be elected meanwhile
+            long ownTerm = division.getInfo().isLeader() ? division.getInfo().getCurrentTerm() : -1;
+            for (long index = 0; !hadData && index < end; index++) {
                 LogEntryProto entry = log.get(index);
                 if (entry != null
-                        && (entry.getTerm() >= term
+                        && (entry.getTerm() == ownTerm
                                 || LogEntries.isEntry(
                                         entry.getStateMachineLogEntry().getLogData()))) {
                     break;
