@@ -300,7 +300,8 @@ final class Checks {
 
     /** Several versions may have had the same bytes; then it is enough that one of them could go. */
     private void removed(SimulatedNode node, Life life, FilePath path, List<Lsn> was) {
-        FileEntry committed = world.log().head().entries().get(path);
+        // Without links, a path is empty while its file is replaced.
+        FileEntry committed = node.hasLinks() ? world.log().head().entries().get(path) : null;
         if (committed != null && was.equals(List.of(committed.contentLsn()))) {
             violated(node, committed.version() + " was removed although it is registered");
         }
@@ -356,14 +357,16 @@ final class Checks {
         }
     }
 
-    /** The file at the path {@code from} gets a name in {@code kept/}: to lose its path, to be registered, or for another path. */
+    /** The file at the path {@code from} gets a name in {@code kept/}: to lose its path, to be registered, or for another path. Only the first implies a promise. */
     void linked(SimulatedNode node, String from, String name) {
         Life life = node.life();
         boolean isForeign = name.startsWith(FOREIGN);
         boolean isOwnName = isForeign
                 || name.equals(MemoryDisk.nameOf(FilePath.of(from), Sha256.parse(name.substring(0, 2 * Sha256.BYTES))));
         seen(node).copies.remove(name);
-        if (life != null && isOwnName) {
+        if (life != null
+                && isOwnName
+                && (life.switching() == null || life.switching().isMine())) {
             seen(node).promised.put(name, life.manifest().round());
         }
         FilePath path = isForeign ? FilePath.of(from) : null;

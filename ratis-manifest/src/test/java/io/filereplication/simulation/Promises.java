@@ -306,10 +306,23 @@ final class Promises {
         if (noticeEvictions(life) && world.variant().trash().equals(TrashLimits.DEFAULT)) {
             for (String name : life.node().disk().ownNames("kept")) {
                 long kept = keptAt.getOrDefault(life.id() + name, Long.MAX_VALUE);
-                if (rejectedAt.getOrDefault(name, -1L) > kept && !wasRegisteredSince(name, kept) && !isBeingPut(name)) {
+                if (rejectedAt.getOrDefault(name, -1L) > kept
+                        && !wasRegisteredSince(name, kept)
+                        && !isBeingPut(name)
+                        && !waitsForTrash(life, name)) {
                     violated(life, "the trash gave way while the bytes of a failed put stayed: " + name);
                 }
             }
+        }
+    }
+
+    /** A failed put may have replaced the bytes of a lost file. */
+    private boolean waitsForTrash(Life life, String name) {
+        Loss loss = losses.get(name);
+        try {
+            return loss != null && life.files().isInTrash(loss.entry());
+        } catch (StorageException e) {
+            return false;
         }
     }
 

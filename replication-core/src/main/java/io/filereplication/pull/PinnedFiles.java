@@ -16,6 +16,9 @@ public final class PinnedFiles implements AutoCloseable {
     /** Limits the work of one poll. The puller queues the files that are still registered without a poll. */
     private static final int MAX_OFFERS = 1_000;
 
+    /** A node without peers counts no attempts, and would wait for ever for a version that it has lost. */
+    private static final int MAX_UNCOUNTED = 5;
+
     private final List<FileEntry> entries;
     private final PullParts parts;
     private final Pulls pulls;
@@ -63,7 +66,8 @@ public final class PinnedFiles implements AutoCloseable {
         }
         return pull == null
                 || !(pull.findings.isUnavailable()
-                        || pull.hasFailed(parts.config().attempts()))
+                        || pull.hasFailed(parts.config().attempts())
+                        || pull.failures.uncounted() > MAX_UNCOUNTED)
                 || parts.isRegistered(entry);
     }
 

@@ -570,6 +570,9 @@ final class KeptFiles {
             hasLinks = true;
             return false;
         } catch (StorageException e) {
+            if (e.kind() != StorageException.Kind.NO_LINKS && !disk.isFree(Names.inKept(name))) {
+                throw e;
+            }
             return e.kind() == StorageException.Kind.NO_LINKS;
         } finally {
             partials.end(probe);

@@ -196,6 +196,10 @@ final class Publisher {
                 continue;
             }
             try {
+                if (file.lacksSpare()) { // a put has claimed the file since it was prepared
+                    file.outcome = Outcome.of(Result.POSTPONED);
+                    continue;
+                }
                 Switch.Given next =
                         new Switch.Given(new PublishedFile(newest(file.entry), file.shownStamp(), false), file.spare);
                 names.give(next, true, path -> !taken.isEmpty() && manifest.get(path) == null);
@@ -467,12 +471,16 @@ final class Publisher {
                 for (PublishedFile other : journal.inTheWayOf(entry.path())) {
                     contents.recognise(other);
                 }
-                if (bytes != null && kept.needsSpare(name) && !isHere(entry) && foreign.stampOf(entry) == null) {
+                if (lacksSpare()) {
                     copySpare();
                 }
             } catch (StorageException e) {
                 outcome = Outcome.failed(e);
             }
+        }
+
+        boolean lacksSpare() throws StorageException {
+            return bytes != null && spare == null && kept.needsSpare(name) && !isHere(entry) && placedStamp() == null;
         }
 
         private void copySpare() throws StorageException {
@@ -494,11 +502,13 @@ final class Publisher {
 
         /** The attributes that the path will have after the switch. A file that was registered in place has another stamp than its kept copy. */
         FileStamp shownStamp() throws StorageException {
+            return Objects.requireNonNullElse(placedStamp(), Objects.requireNonNull(stamp));
+        }
+
+        private @Nullable FileStamp placedStamp() throws StorageException {
             FileStamp placed = foreign.stampOf(entry);
             Seen seen = placed == null ? null : disk.stat(entry.path().value());
-            return placed != null && seen != null && seen.stamp().equals(placed)
-                    ? placed
-                    : Objects.requireNonNull(stamp);
+            return seen != null && seen.stamp().equals(placed) ? placed : null;
         }
 
         Outcome outcome() {

@@ -60,6 +60,18 @@ class PinnedFilesTest {
     }
 
     @Test
+    void aNodeWithoutPeersGivesUpAReplacedVersionThatItLacks() {
+        node.resolver = path -> List.of();
+        try (PinnedFiles pinned = node.puller.pin(List.of(rewrite()))) {
+            rewrite();
+            assertThat(pinned.fetchMissing()).isTrue();
+            node.advance(Duration.ofMinutes(1));
+
+            assertThat(pinned.fetchMissing()).isFalse();
+        }
+    }
+
+    @Test
     void aPinnedVersionOutlastsAnInstalledSnapshot() {
         FileEntry first = rewrite();
         try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
