@@ -40,8 +40,9 @@ import org.jspecify.annotations.Nullable;
  * <p><b>An acknowledged put is safe</b> for three reasons:
  *
  * <ol>
- *   <li>{@link #requireSafe} lets the change into the log only if a quorum has its bytes durably. This node keeps its copy until the log has
- *       decided, and each other holder has promised to keep its copy until a round of the manifest is over ({@code WriteQuorum}).
+ *   <li>{@link #requireSafe} lets the change into the log only if a quorum, by default a majority of the voters, has its bytes durably.
+ *       This node keeps its copy until the log has decided. If it crashes, its next process first makes the log reject all late entries.
+ *       Each other holder has promised to keep its copy until a round of the manifest is over ({@code WriteQuorum}).
  *   <li>The change names that round, and the log registers new content only while the round lasts ({@code ChangePlan}). A holder therefore
  *       applies the registration before the end of the round, and from then on keeps the file because it is registered.
  *   <li>The caller gets its entries only after this node has applied the committed log entry.

@@ -37,8 +37,11 @@ import org.slf4j.LoggerFactory;
  * Replicates files to a quorum of the voters before the commit, so that a registered file survives the loss of any
  * minority of the disks.
  *
- * <p>A holder promises to hold the bytes until a round of the manifest is over, and the registration takes effect only in that round. Files
- * are offered to all voters, which relay them to each other. In a group that does not relay, larger files are offered to as many
+ * <p>A holder has verified and fsynced the bytes before it replies ({@code HoldRequests}). It promises to hold them until a round of the manifest
+ * is over, also across a restart, and its {@code Collector} obeys that. A need notes the round when it begins, and counts no promise for an earlier
+ * one. The registration takes effect only in the noted round.
+ *
+ * <p>Files are offered to all voters, which relay them to each other. In a group that does not relay, larger files are offered to as many
  * voters as are needed, and to another voter if one of them fails. Listeners get only {@linkplain #offer offers}: they would use this node's link before the commit,
  * and those that hang would occupy the workers that the voters need.
  *
