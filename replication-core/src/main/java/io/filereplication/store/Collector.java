@@ -26,6 +26,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
@@ -88,10 +89,12 @@ final class Collector {
     /** True once the writer session of this process is open. Until then, nothing is deleted. */
     private volatile boolean isOpened;
 
-    // Guarded by this. The numbers are estimates of the files that wait for a collection.
-    private long lostBytes;
-    private long removedFiles;
-    private long secondNames;
+    // Estimates of the files that wait for a collection. They have no lock, because the apply thread counts too.
+    private final AtomicLong lostBytes = new AtomicLong();
+    private final AtomicLong removedFiles = new AtomicLong();
+    private final AtomicLong secondNames = new AtomicLong();
+
+    // Guarded by this.
     private @Nullable Next next;
     private boolean isClosed;
 
@@ -296,7 +299,7 @@ final class Collector {
                 return List.of();
             }
             first.run();
-            forgetEstimates();
+            Stream.of(lostBytes, removedFiles, secondNames).forEach(estimate -> estimate.set(0));
             try {
                 kept.syncLinks(kept.all());
             } catch (StorageException e) {
@@ -516,27 +519,21 @@ final class Collector {
     // Planning.
 
     /** Plans a collection for these files, which first ends {@code round}. */
-    private synchronized void planFor(List<Kept> files, long round) {
+    private void planFor(List<Kept> files, long round) {
         Duration pause = LATE_ROUND;
         for (Kept file : files) {
             boolean isSecondName = file.removed() == null && isSecondName(file);
-            secondNames += isSecondName ? 1 : 0;
-            removedFiles += file.removed() != null ? 1 : 0;
-            lostBytes += isLost(file) ? TrashLimits.countedBytes(file.sizeBytes()) : 0;
+            secondNames.addAndGet(isSecondName ? 1 : 0);
+            removedFiles.addAndGet(file.removed() != null ? 1 : 0);
+            lostBytes.addAndGet(isLost(file) ? TrashLimits.countedBytes(file.sizeBytes()) : 0);
             pause = isSecondName || isForTrash(file) ? pause : ROUND;
         }
-        boolean isUrgent = secondNames >= MAX_SECOND_NAMES
-                || removedFiles >= Trash.BATCH_FILES
-                || (lostBytes > 0 && trash.isFarExceededBy(lostBytes));
+        boolean isUrgent = secondNames.get() >= MAX_SECOND_NAMES
+                || removedFiles.get() >= Trash.BATCH_FILES
+                || trash.isFarExceededBy(lostBytes.get());
         if (!files.isEmpty() && isAllowed()) {
             plan(isUrgent ? URGENT_ROUND : pause, round);
         }
-    }
-
-    private synchronized void forgetEstimates() {
-        lostBytes = 0;
-        removedFiles = 0;
-        secondNames = 0;
     }
 
     /** Collects after {@code pause} at the latest, and ends {@code round} before. */

@@ -28,7 +28,7 @@ import java.util.concurrent.locks.Lock;
  * thread that writes files.
  */
 final class FreeSpace implements SpaceReservations.Reclaimer {
-    /** After a failure to free enough, files that do not fit are rejected at once for this long. */
+    /** After a failure to free enough, requests for as many bytes or more are rejected at once for this long. */
     private static final Duration EXHAUSTED = Duration.ofSeconds(1);
 
     private static final Duration ROUND_TIMEOUT = Duration.ofSeconds(2);
@@ -49,6 +49,8 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     private final AtomicLong evictions = new AtomicLong();
     /** In nanoseconds. */
     private volatile long exhaustedUntil;
+
+    private volatile long exhaustedBytes;
 
     FreeSpace(Disk disk, PartialNames partials, Collector collector, Trash trash, StoreHost host) {
         this.disk = disk;
@@ -76,13 +78,13 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         try {
             return reservations.reserve(bytes, this);
         } catch (StorageException e) {
-            requireShortage(e);
+            requireShortage(e, bytes);
             long waiting = collect().stream()
                     .mapToLong(file -> TrashLimits.countedBytes(file.sizeBytes()))
                     .sum();
             // A file that does not fit in any case must not empty the trash.
             if (!trash.canFree(reservations.missing(bytes) + reservations.credits() - waiting)) {
-                throw giveUp(e, waiting > 0);
+                throw giveUp(e, bytes, waiting > 0);
             }
             return reservations.onCredit(bytes, this);
         }
@@ -96,11 +98,11 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
             try {
                 return attempt.run();
             } catch (StorageException e) {
-                requireShortage(e);
+                requireShortage(e, bytes);
                 if (turn == 0) {
                     isGarbageGone = deleteGarbage(bytes);
                 } else if (turn == MAX_TURNS || !isGarbageGone || !evict(bytes, evicted)) {
-                    throw giveUp(e, !isGarbageGone);
+                    throw giveUp(e, bytes, !isGarbageGone);
                 }
             }
         }
@@ -117,15 +119,16 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         }
     }
 
-    private void requireShortage(StorageException failure) throws StorageException {
+    private void requireShortage(StorageException failure, long bytes) throws StorageException {
         if (failure.kind() != StorageException.Kind.NO_ROOM
                 || !collector.isAllowed()
-                || host.scheduler().nanoTime() - exhaustedUntil < 0) {
+                || (bytes >= exhaustedBytes && host.scheduler().nanoTime() - exhaustedUntil < 0)) {
             throw failure;
         }
     }
 
-    private StorageException giveUp(StorageException failure, boolean areFilesWaiting) {
+    private StorageException giveUp(StorageException failure, long bytes, boolean areFilesWaiting) {
+        exhaustedBytes = bytes;
         exhaustedUntil = host.scheduler().nanoTime() + EXHAUSTED.toNanos();
         if (areFilesWaiting) {
             collector.hurry();

@@ -31,6 +31,7 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -328,13 +329,10 @@ final class Journal implements AutoCloseable {
         return window.flip();
     }
 
-    /** Call this before the record is applied. A file that loses its path is lost, unless the record says otherwise. */
+    /** Call this before the record is applied. */
     private void readRemoved(JournalRecord record) {
         if (record.part() == Part.CHANGE) {
-            Instant at = Instant.ofEpochMilli(record.atMillis());
-            for (FileEntry old : leaving(record.given(), record.taken())) {
-                removed.put(Names.of(old), new Removed(new DeletedFile(old, at), true));
-            }
+            leaving(record).forEach(file -> removed.put(file.name(), file));
             if (!removed.isEmpty()) {
                 record.given().forEach(file -> removed.remove(Names.of(file.entry())));
             }
@@ -342,17 +340,25 @@ final class Journal implements AutoCloseable {
         record.deleted().forEach(file -> removed.put(Names.of(file.entry()), Removed.ofJournal(file)));
     }
 
-    /** Returns the entries whose content loses its path in a switch. */
-    List<FileEntry> leaving(List<PublishedFile> given, Collection<FilePath> taken) {
+    /**
+     * Returns the files that lose their path in a switch, as every build reads its record unless that lists them as deleted: they are lost,
+     * or moved if the same switch publishes them again.
+     */
+    List<Removed> leaving(JournalRecord record) {
         List<FileEntry> old = new ArrayList<>();
-        taken.stream().map(published::get).filter(Objects::nonNull).forEach(file -> old.add(file.entry()));
-        for (PublishedFile file : given) {
+        record.taken().stream().map(published::get).filter(Objects::nonNull).forEach(file -> old.add(file.entry()));
+        for (PublishedFile file : record.given()) {
             PublishedFile before = published.get(file.path());
             if (before != null && !before.entry().hasContentOf(file.entry())) {
                 old.add(before.entry());
             }
         }
-        return old;
+        Predicate<FileEntry> isMoved = Moves.among(
+                old, record.given().stream().map(PublishedFile::entry).toList());
+        Instant at = Instant.ofEpochMilli(record.atMillis());
+        return old.stream()
+                .map(entry -> new Removed(new DeletedFile(entry, at), !isMoved.test(entry)))
+                .toList();
     }
 
     /** Remembers the old and new files of the record's paths for {@link Switch#finish}. */

@@ -35,7 +35,7 @@ import java.util.Map;
  * @param given files that got their path, or a new stamp or new attributes
  * @param taken paths that lost their file
  * @param deleted kept files that have lost their registration, as {@link Removed#toJournal} gives them. A switch lists only the old files that
- *     differ from the default, which is that the journal's entry is lost
+ *     differ from the default of {@link Journal#leaving}
  * @param notes texts that replace earlier ones
  */
 record JournalRecord(

@@ -121,8 +121,9 @@ final class Losses {
     }
 
     /** Called before a switch records that these published files lose their paths. A file without a decision is lost. */
-    void leaving(List<FileEntry> old) {
-        for (FileEntry entry : old) {
+    void leaving(List<Removed> byDefault) {
+        for (Removed implied : byDefault) {
+            FileEntry entry = implied.entry();
             Kept file = kept.update(Names.of(entry), known -> {
                 Removed logged = known.removed();
                 Removed removed = logged != null && logged.covers(entry)
@@ -131,7 +132,7 @@ final class Losses {
                 return known.with(entry.path()).with(known.claims().withRemoved(removed));
             });
             Removed removed = Objects.requireNonNull(file.removed());
-            if (removed.isLost() != Names.isForTrash(entry) || !removed.entry().equals(entry)) {
+            if (removed.isLost() != implied.isLost() || !removed.entry().equals(entry)) {
                 journal.writeLater(removed);
             }
         }

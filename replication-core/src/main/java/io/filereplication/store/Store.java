@@ -161,8 +161,7 @@ public final class Store implements LocalFiles {
     private void start() throws StorageException {
         disk.sync(Names.KEPT);
         journal.syncDirectories();
-        kept.load();
-        Switch.finish(disk, journal, kept, log);
+        // Before the switch, whose links would meet the numbered ones of the last process.
         for (String name : disk.list(Names.PARTIAL)) {
             // A file with a second hard link is already kept or published, so it must not be written to.
             if (Names.isOwn(Names.PARTIAL, name)
@@ -172,6 +171,8 @@ public final class Store implements LocalFiles {
                 disk.delete(Names.inPartial(name));
             }
         }
+        kept.load();
+        Switch.finish(disk, journal, kept, log);
         losses.load();
         parts.trash().load();
         reuse.start();
@@ -662,7 +663,7 @@ public final class Store implements LocalFiles {
     @Override
     public void deregistered(List<FileEntry> entries, List<FileEntry> puts) {
         for (FileEntry entry : entries) {
-            if (!journal.has(entry) && manifest.get(entry.path()) == null) {
+            if (!journal.has(entry) && manifest.get(entry.path()) == null && !losses.isWaiting(entry)) {
                 leftovers.add(entry, manifest.appliedIndex());
             }
         }

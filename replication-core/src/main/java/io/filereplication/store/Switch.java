@@ -350,7 +350,7 @@ final class Switch {
         keepOldFiles();
         JournalRecord record = JournalRecord.ofSwitch(
                 nowMillis, appliedIndex, given.stream().map(file -> file.file).toList(), List.copyOf(taken));
-        losses.leaving(journal.leaving(record.given(), taken));
+        losses.leaving(journal.leaving(record));
         journal.write(record);
         changeNames();
         List<PublishedFile> lost = new ArrayList<>();

@@ -52,6 +52,22 @@ final class LocalDiskTest extends DiskContract {
         return LocalDisk.open(root());
     }
 
+    @Test
+    void theReadersCanReadAFileThatGetsItsPathByALink() throws Exception {
+        FileEntry entry = entry("d/a", CONTENT, 1);
+        try (Store store = fixture.start(LocalDisk.open(root(), ReadAccess.EVERYONE, warning -> {}))) {
+            store.keep(List.of(StoreFixture.receive(store, entry, CONTENT)));
+            store.hold(List.of(entry), false);
+            Path kept = root().resolve(Names.inKept(Names.of(entry)));
+            Files.setPosixFilePermissions(kept, PosixFilePermissions.fromString("rw-------"));
+            fixture.manifest.register(entry);
+            store.publish(List.of(entry));
+
+            assertThat(Files.isSameFile(kept, root().resolve("d/a"))).isTrue();
+            assertThat(Files.getPosixFilePermissions(kept)).isEqualTo(PosixFilePermissions.fromString("rw-r--r--"));
+        }
+    }
+
     /** One system call takes at most 1,024 parts. */
     @Test
     void appendsAnyNumberOfPartsAtTheEndOfAShortenedFile() throws Exception {

@@ -14,10 +14,13 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.log.NodeLog;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -256,5 +259,96 @@ final class ClaimsTest {
         put(store, "c", bytes(LARGE.length, 4)).close();
 
         assertThat(disk.list(Names.DIGESTS)).containsExactly(published.sha256().hex());
+    }
+
+    /** The links in {@code partial/} have numbers, which begin anew in each process. */
+    @Test
+    void aStartFinishesAChangeWhoseLinksTheLastProcessHasLeft() throws Exception {
+        List<FileEntry> change = List.of(entry("a", TWO, 3), entry("b", TWO, 3));
+        fixture.pull(store, "a", ONE, 1);
+        fixture.pull(store, "b", ONE, 2);
+        for (FileEntry entry : change) {
+            hold(entry, TWO);
+            apply(entry);
+        }
+        List<MemoryDisk> crashes = new ArrayList<>();
+        disk.watch(new MemoryDisk.Watcher() {
+            @Override
+            public void changed(MemoryDisk changed) {
+                crashes.add(changed.now());
+            }
+
+            @Override
+            public void syncs(MemoryDisk synced) {}
+        });
+        store.change(change, List.of(), () -> true);
+
+        assertThat(crashes)
+                .anySatisfy(crashed -> assertThat(crashed.list(Names.PARTIAL)).isNotEmpty());
+        for (MemoryDisk crashed : crashes) {
+            fixture.open(crashed).close();
+            assertThat(crashed.bytes("b")).isEqualTo(crashed.bytes("a"));
+        }
+    }
+
+    /** A switch can be one entry ahead of the index in its record, so the next start hears its delete as a new one. */
+    @Test
+    void aReplayedDeleteLeavesTheEqualFileThatAUserHasPlacedSince() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        fixture.manifest.delete(A, 2);
+        fixture.manifest.applyUpTo(1);
+        store.deregistered(List.of(FIRST), List.of());
+        store.remove(List.of(A));
+        disk.place(A, ONE);
+        disk.touch(A, fixture.now.minusSeconds(1));
+        disk = disk.kill();
+        store = fixture.open(disk);
+        store.deregistered(List.of(FIRST), List.of());
+        fixture.manifest.applyUpTo(3);
+        store.opened();
+        store.remove(List.of(A));
+
+        assertThat(disk.bytes("a")).isEqualTo(ONE);
+    }
+
+    /** Builds up to 0.4.0 write no mark for the old path of a moved file. */
+    @Test
+    void aMoveInTheJournalOfAnOlderBuildIsNoLoss() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        PublishedFile moved =
+                new PublishedFile(entry("b", ONE, 2), store.published(A).stamp(), false);
+        disk = disk.kill();
+        disk.link("a", Names.inKept(Names.of(moved.entry())));
+        NodeLog log = NodeLog.of(StoreFixture.SELF, StoreFixture.GROUP, fixture.scheduler);
+        try (Journal journal = Journal.open(disk, StoreFixture.GROUP, log)) {
+            journal.write(JournalRecord.ofSwitch(fixture.now.toEpochMilli(), 2, List.of(moved), List.of(A)));
+        }
+        store = fixture.open(disk);
+
+        assertThat(disk.publishedPaths()).containsExactly(moved.path());
+        assertThat(trash()).isEmpty();
+    }
+
+    /** A collection looks at each waiting file, and there may be 100,000 of them. */
+    @Test
+    void theThreadThatAppliesTheLogNeverWaitsForACollection() throws Exception {
+        hold(FIRST, ONE);
+        apply(FIRST);
+        apply(SECOND);
+        Thread collecting = Thread.currentThread();
+        List<Boolean> hasPassed = new ArrayList<>();
+        fixture.onClock = () -> {
+            if (Thread.currentThread().equals(collecting)) {
+                hasPassed.add(CompletableFuture.supplyAsync(() -> {
+                            store.deregistered(List.of(FIRST), List.of());
+                            return true;
+                        })
+                        .completeOnTimeout(false, 10, TimeUnit.SECONDS)
+                        .join());
+            }
+        };
+        store.collect();
+
+        assertThat(hasPassed).containsOnly(true);
     }
 }

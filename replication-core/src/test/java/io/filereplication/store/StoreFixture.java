@@ -36,6 +36,9 @@ public final class StoreFixture {
     /** Runs once, before the store next reads the round. */
     Runnable beforeRound = () -> {};
 
+    /** Runs each time that the store reads the clock. */
+    volatile Runnable onClock = () -> {};
+
     public final MapManifest manifest = new MapManifest() {
         @Override
         public long round() {
@@ -66,7 +69,10 @@ public final class StoreFixture {
                     return CompletableFuture.completedFuture(null);
                 },
                 scheduler,
-                () -> now);
+                () -> {
+                    onClock.run();
+                    return now;
+                });
         return Store.open(disk, host, Store.MAX_PUTS, limits);
     }
 

@@ -414,6 +414,18 @@ final class TrashTest {
     }
 
     @Test
+    void aFileThatCanNeverFitFailsNoOtherFile() throws Exception {
+        fillTrash();
+        try (PutFile put = store.beginPut(FilePath.of("new"), 20 * MIB)) {
+            assertThatThrownBy(() -> store.beginPut(FilePath.of("huge"), 99 * MIB))
+                    .hasMessageContaining("No room");
+            put.write(ByteBuffer.allocate(20 * MIB));
+        }
+
+        assertThat(listed()).containsExactly("second");
+    }
+
+    @Test
     void aFileThatAViewHasStaysBecauseItsDeletionFreesNothing() throws Exception {
         fillTrash();
         String first = Names.of(store.deleted("first").findFirst().orElseThrow().entry());
