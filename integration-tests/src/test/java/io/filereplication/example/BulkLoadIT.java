@@ -154,12 +154,7 @@ class BulkLoadIT {
         cluster.add(Store::new).start(RaftGroup.valueOf(cluster.id()));
         cluster.setMembers(members, List.of());
         leader().load(first); // a late repetition
-        long last = cluster.leader().division(cluster.id()).getRaftLog().getLastCommittedIndex();
-        cluster.await(
-                "the repetition",
-                () -> members.stream()
-                        .allMatch(member ->
-                                member.division(cluster.id()).getInfo().getLastAppliedIndex() >= last));
-        awaitValues(Map.of("a", "1", "b", "2"));
+        load("c=3");
+        awaitValues(Map.of("a", "1", "b", "2", "c", "3"));
     }
 }
