@@ -1,6 +1,7 @@
 package io.filereplication.commands;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.Commands.Result;
@@ -66,8 +67,7 @@ class MixedClusterIT {
             running.awaitWell("n2");
             running.use(present);
             Result emptied = running.on("n2", "trash", "empty", "--json");
-            // The trash came with 0.4.0.
-            boolean hasTrash = !released.getFileName().toString().matches(".*(41f6ac2|4bd12410|713c3cfa).*");
+            boolean hasTrash = hasTrash();
             String ofReleased = hasTrash ? "emptied" : "too_old";
             assertThat(emptied.code()).isEqualTo(hasTrash ? 0 : 8);
             assertThat(emptied.json())
@@ -172,6 +172,58 @@ class MixedClusterIT {
                 running.on(node, "verify").succeeds();
             }
         }
+    }
+
+    /** This build leaves second names of published files in {@code kept/}, and both builds leave moved and deleted files there. */
+    @Test
+    void eachBuildStartsOnTheFilesOfAKilledNodeOfTheOther() throws Exception {
+        entriesBehindSnapshot = 200_000;
+        try (Commands running = commands) {
+            assumeThat(hasTrash()).isTrue();
+            start("n1", present);
+            start("n2", present);
+            start("n3", released);
+            running.awaitWell("n1");
+            String large = "large".repeat(300_000);
+            for (Path next : List.of(released, present)) {
+                running.use(present);
+                String in = next.equals(released) ? "down/" : "up/";
+                for (String name : List.of("stays", "deleted", "replaced", "moves")) {
+                    String source = running.file(name, name + large).toString();
+                    running.on("n1", "put", source, in + name, "--copies", "3").succeeds();
+                }
+                running.on("n1", "mv", in + "moves", in + "moved").succeeds();
+                running.awaitText("n2", in + "moved", "moves" + large);
+                running.kill("n2");
+                if (next.equals(released)) {
+                    assumeThat(Files.getAttribute(running.published("n2", in + "moved"), "unix:nlink"))
+                            .as("the names of the file, unless a round has just ended")
+                            .isNotEqualTo(1);
+                }
+                start("n2", next);
+                running.awaitWell("n2");
+
+                running.on("n2", "rm", in + "deleted").succeeds();
+                running.on("n2", "put", running.file("new", "new").toString(), in + "replaced")
+                        .succeeds();
+                running.on("n2", "catch-up").succeeds();
+                running.on("n2", "restore", in + "deleted").succeeds();
+                for (String name : List.of("stays", "deleted")) {
+                    running.awaitText("n2", in + name, name + large);
+                }
+                running.awaitText("n2", in + "replaced", "new");
+                assertThat(running.published("n2", in + "moves")).doesNotExist();
+                assertThat(running.on("n2", "restore", "--list", in).succeeds().out())
+                        .contains(in + "replaced")
+                        .doesNotContain(in + "moves", in + "moved", in + "stays");
+                running.on("n2", "verify").succeeds();
+            }
+        }
+    }
+
+    /** The trash came with 0.4.0. */
+    private boolean hasTrash() {
+        return !released.getFileName().toString().matches(".*(41f6ac2|4bd12410|713c3cfa).*");
     }
 
     private void start(String id, Path jar) throws Exception {
