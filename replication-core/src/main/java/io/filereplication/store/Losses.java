@@ -11,6 +11,8 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -35,6 +37,8 @@ final class Losses {
     private final ManifestView manifest;
     /** The journal has the losses of unpublished files up to this log index. */
     private final long journaledIndex;
+    /** The published paths that have lost a later version already. Their files get the time of the log, so that the trash has the versions in order. */
+    private final Set<FilePath> overtaken = ConcurrentHashMap.newKeySet();
 
     private volatile boolean isReplaying = true;
 
@@ -89,6 +93,9 @@ final class Losses {
             if (file.hasFile() && !journal.has(entry)) {
                 journal.writeLater(removed);
                 unpublished.add(file);
+                if (journal.get(entry.path()) != null) {
+                    overtaken.add(entry.path());
+                }
             }
         }
         if (kept.size() > 0) {
@@ -124,15 +131,18 @@ final class Losses {
     void leaving(List<Removed> byDefault) {
         for (Removed implied : byDefault) {
             FileEntry entry = implied.entry();
+            boolean isOvertaken = overtaken.remove(entry.path());
             Kept file = kept.update(Names.of(entry), known -> {
                 Removed logged = known.removed();
                 Removed removed = logged != null && logged.covers(entry)
-                        ? removed(logged.entry(), logged.isLost())
+                        ? (isOvertaken ? logged : removed(logged.entry(), logged.isLost()))
                         : removed(entry, true);
                 return known.with(entry.path()).with(known.claims().withRemoved(removed));
             });
             Removed removed = Objects.requireNonNull(file.removed());
-            if (removed.isLost() != implied.isLost() || !removed.entry().equals(entry)) {
+            if (isOvertaken
+                    || removed.isLost() != implied.isLost()
+                    || !removed.entry().equals(entry)) {
                 journal.writeLater(removed);
             }
         }

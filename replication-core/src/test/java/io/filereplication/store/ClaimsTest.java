@@ -202,6 +202,23 @@ final class ClaimsTest {
         assertThat(trash()).containsExactly(FIRST);
     }
 
+    /** A restore takes the version that was lost last. */
+    @Test
+    void aPublishedVersionIsLostBeforeItsSuccessorsAlsoIfItsSwitchComesLater() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        hold(SECOND, TWO);
+        apply(SECOND);
+        fixture.manifest.delete(A, 3);
+        store.deregistered(List.of(SECOND), List.of());
+        fixture.now = fixture.now.plusSeconds(1);
+        store.remove(List.of(A));
+        assertThat(trash()).containsExactly(FIRST, SECOND);
+        disk = disk.losePower();
+        start();
+
+        assertThat(trash()).containsExactly(FIRST, SECOND);
+    }
+
     /** Both files have one content and one creation time, and one switch applies both changes. */
     @Test
     void aDeleteBesideAnEqualPutIsNoMove() throws Exception {
