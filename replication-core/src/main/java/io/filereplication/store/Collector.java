@@ -316,7 +316,7 @@ final class Collector {
                     .toList();
             planFor(waiting, round);
             if (unneeded.stream()
-                    .anyMatch(file -> file.removed() != null && file.claims().uses() > 0)) {
+                    .anyMatch(file -> file.claims().uses() > 0 && (file.removed() != null || isSecondName(file)))) {
                 plan(LATE_ROUND, Kept.NEVER);
             }
             trash.untilExpiry().ifPresent(pause -> plan(pause, Kept.NEVER));

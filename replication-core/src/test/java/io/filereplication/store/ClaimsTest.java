@@ -14,6 +14,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.disk.PartialFile;
 import io.filereplication.log.NodeLog;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -123,6 +124,19 @@ final class ClaimsTest {
         assertThat(disk.hasSecondName("a")).isFalse();
         assertThat(trash()).isEmpty();
         assertThat(fixture.scheduler.timers()).isZero();
+    }
+
+    @Test
+    void aSecondNameThatIsInUseDuringItsCollectionGoesWithTheNext() throws Exception {
+        hold(FIRST, ONE);
+        apply(FIRST);
+        publish(FIRST);
+        try (PartialFile inUse = store.receive(FIRST)) {
+            fixture.scheduler.fireTimers();
+        }
+        fixture.scheduler.fireTimers();
+
+        assertThat(disk.list(Names.KEPT)).isEmpty();
     }
 
     @ParameterizedTest
