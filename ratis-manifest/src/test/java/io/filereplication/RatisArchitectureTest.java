@@ -85,7 +85,7 @@ class RatisArchitectureTest {
                 .that()
                 .resideInAPackage(ROOT + ".cli")
                 .should()
-                .haveNameMatching(".*\\.(Main|Completion|ClassArchive|S3Training|package-info)(\\$.*)?")
+                .haveNameMatching(".*\\.(Main|Completion|ClassArchive|package-info)(\\$.*)?")
                 .check(CLASSES);
     }
 

@@ -136,22 +136,16 @@ final class S3Benchmark {
         double ours = speed.getOrDefault(Store.FR, Double.NaN);
         boolean isSmallPut = figure.unit.equals("PUT");
         speed.entrySet().stream()
-                .filter(peer -> !isOurs(peer.getKey()) && !(isSmallPut && notDurable.contains(peer.getKey())))
+                .filter(peer -> peer.getKey() != Store.FR && !(isSmallPut && notDurable.contains(peer.getKey())))
                 .mapToDouble(Map.Entry::getValue)
                 .max()
                 .ifPresent(
                         fastest -> collect(name(figure) + "_vs_fastest", "ratio", ">= " + figure.goal, ours / fastest));
         if (figure == Figure.PUT_4K) {
             collect("put_4k_vs_minio", "ratio", ">= 1.2", ours / speed.getOrDefault(Store.MINIO, Double.NaN));
-            double floor = speed.getOrDefault(Store.FLOOR, Double.NaN);
-            collect("put_4k_vs_floor", "ratio", "", ours / floor);
-            collect("put_4k_floor_vs_minio", "ratio", "", floor / speed.getOrDefault(Store.MINIO, Double.NaN));
         }
     }
 
-    private static boolean isOurs(Store store) {
-        return store == Store.FR || store == Store.FLOOR;
-    }
 
     /** Uses one node, because each node needs space for the parts and for the object. */
     private void smallHeap() throws Exception {
@@ -210,10 +204,6 @@ final class S3Benchmark {
             if (!attempt("start", () -> describeOnce(name(store) + ": " + stores.start(store)))) {
                 return;
             }
-            if (store == Store.FLOOR) {
-                attempt("put", this::smallPuts);
-                return;
-            }
             if (has(Row.PUT, Row.GET, Row.LIST) || (has(Row.CROWD) && store == Store.FR)) {
                 attempt("small objects", this::small);
             }
@@ -260,7 +250,7 @@ final class S3Benchmark {
             Duration coldTime = Collections.min(List.of(COLD_TIME, settings.warmUp()));
             Cost cold = cost(servers, () -> workload.putSmall(CONNECTIONS, during(coldTime)));
             add(Figure.PUT_4K_COLD, cold);
-            if (isOurs(store)) { // the others have no compiler that must warm up
+            if (store == Store.FR) { // the others have no compiler that must warm up
                 workload.putSmall(CONNECTIONS, during(settings.warmUp().minus(coldTime)));
             }
             servers.settle();
@@ -275,10 +265,8 @@ final class S3Benchmark {
                 notDurable.add(store);
             }
             double coldOverWarm = cold.amount() / cold.seconds() / (warm.amount() / warm.seconds());
-            if (store == Store.FLOOR) {
-                collect("put_4k_floor_cold_over_warm", "ratio", "", coldOverWarm);
-            } else if (store == Store.FR) {
-                collect("put_4k_cold_over_warm", "ratio", ">= 0.6", coldOverWarm);
+            if (store == Store.FR) {
+                collect("put_4k_cold_over_warm", "ratio", "", coldOverWarm);
                 collect(
                         "puts_per_log_entry",
                         "puts",

@@ -30,10 +30,8 @@ record S3Settings(
         FR,
         MINIO,
         SEAWEEDFS,
-        GARAGE,
-        /** {@link PutFloorMain}, which runs only if it is named, and has only the row {@link Row#PUT}. */
-        FLOOR
-    }
+        GARAGE
+}
 
     enum Row {
         PUT,
@@ -50,8 +48,8 @@ record S3Settings(
     /** @throws IllegalArgumentException if a property has a bad value */
     static S3Settings fromProperties(boolean quick) {
         return new S3Settings(
-                selected("s3.stores", Store.class, EnumSet.complementOf(EnumSet.of(Store.FLOOR))),
-                selected("s3.rows", Row.class, EnumSet.allOf(Row.class)),
+                selected("s3.stores", Store.class),
+                selected("s3.rows", Row.class),
                 number("s3.turns", 1, 100),
                 // The slow connections of the crowd would time out after a minute.
                 Duration.ofSeconds(number("s3.seconds", quick ? 1 : 4, 40)),
@@ -65,10 +63,10 @@ record S3Settings(
         return value.name().toLowerCase(Locale.ROOT);
     }
 
-    private static <E extends Enum<E>> Set<E> selected(String key, Class<E> type, Set<E> all) {
+    private static <E extends Enum<E>> Set<E> selected(String key, Class<E> type) {
         String value = System.getProperty(key, "");
         if (value.isEmpty() || value.equals("all")) {
-            return all;
+            return EnumSet.allOf(type);
         }
         List<String> names =
                 Stream.of(type.getEnumConstants()).map(S3Settings::name).toList();

@@ -43,7 +43,6 @@ final class S3Stores {
     static boolean isInstalled(Store store) {
         String program = store == Store.SEAWEEDFS ? "weed" : S3Settings.name(store);
         return store == Store.FR
-                || store == Store.FLOOR
                 || Stream.of(System.getenv().getOrDefault("PATH", "").split(File.pathSeparator, -1))
                         .anyMatch(directory -> Files.isExecutable(Path.of(directory, program)));
     }
@@ -54,7 +53,6 @@ final class S3Stores {
             case MINIO -> minio();
             case SEAWEEDFS -> seaweedFs();
             case GARAGE -> garage();
-            case FLOOR -> floor();
         };
         servers.awaitBucket();
         return description;
@@ -125,21 +123,6 @@ final class S3Stores {
         }
     }
 
-    private String floor() throws IOException {
-        List<String> ports = Stream.generate(FreePorts::next)
-                .limit(2 * NODES)
-                .map(String::valueOf)
-                .toList();
-        // The options of the launcher.
-        List<String> options = List.of("-XX:FreqInlineSize=50", "-XX:InlineSmallCode=500");
-        for (int node = 0; node < NODES; node++) {
-            int port = FreePorts.next();
-            List<String> arguments = new ArrayList<>(List.of("" + node, "" + port));
-            arguments.addAll(ports);
-            servers.start(port, Map.of(), Workspace.java(options, PutFloorMain.class, arguments));
-        }
-        return "the messages and files of our design on plain Ratis, without any check";
-    }
 
     private String minio() throws IOException, InterruptedException {
         Map<String, String> environment = Map.of(
