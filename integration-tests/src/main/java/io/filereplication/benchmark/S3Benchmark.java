@@ -146,7 +146,6 @@ final class S3Benchmark {
         }
     }
 
-
     /** Uses one node, because each node needs space for the parts and for the object. */
     private void smallHeap() throws Exception {
         S3Content content = S3Content.fresh(settings.hugeBytes());

@@ -31,7 +31,7 @@ record S3Settings(
         MINIO,
         SEAWEEDFS,
         GARAGE
-}
+    }
 
     enum Row {
         PUT,

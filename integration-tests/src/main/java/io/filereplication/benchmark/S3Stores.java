@@ -123,7 +123,6 @@ final class S3Stores {
         }
     }
 
-
     private String minio() throws IOException, InterruptedException {
         Map<String, String> environment = Map.of(
                 "MINIO_ROOT_USER", KEY_ID,

@@ -66,7 +66,6 @@ public final class Main {
     /** The JDK logger that Ratis's gRPC uses. It has a field, because the JDK forgets the level of a logger that is garbage-collected. */
     private static @Nullable Logger grpcLog;
 
-    /** The message of picocli for a command line without a command. */
     private Main() {}
 
     public static void main(String[] args) {

@@ -468,13 +468,15 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
 
     /** Closes {@code client} on a worker, because closing waits for requests and the caller may be one of them. */
     private void close(RaftClient client) {
-        worker.execute(() -> {
-            try {
-                client.close();
-            } catch (IOException e) {
-                LOG.warn("{}: the Raft client {} did not close cleanly", group, client.getId(), e);
-            }
-        });
+        worker.execute(() -> closeNow(client));
+    }
+
+    private void closeNow(RaftClient client) {
+        try {
+            client.close();
+        } catch (IOException e) {
+            LOG.warn("{}: the Raft client {} did not close cleanly", group, client.getId(), e);
+        }
     }
 
     @Override
@@ -486,15 +488,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
             current = null;
         }
         if (last != null) {
-            try {
-                last.client().close();
-            } catch (IOException e) {
-                LOG.warn(
-                        "{}: the Raft client {} did not close cleanly",
-                        group,
-                        last.client().getId(),
-                        e);
-            }
+            closeNow(last.client());
         }
     }
 }

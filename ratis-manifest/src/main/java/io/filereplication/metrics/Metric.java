@@ -47,22 +47,16 @@ public sealed interface Metric {
     record Durations(Description description, Function<Reading, DurationCounts> counts) implements Metric {}
 
     static Metric counter(String name, String meaning, String act, ToLongFunction<Reading> value) {
-        return new Numbers(
-                new Description(name, Kind.COUNTER, List.of(), meaning, act),
-                seen -> Map.of(List.of(), value.applyAsLong(seen.now())));
+        return counters(name, List.of(), meaning, act, now -> Map.of(List.of(), value.applyAsLong(now)));
     }
 
     static Metric gauge(String name, String meaning, String act, ToLongFunction<Reading> value) {
-        return new Numbers(
-                new Description(name, Kind.GAUGE, List.of(), meaning, act),
-                seen -> Map.of(List.of(), value.applyAsLong(seen.now())));
+        return gauges(name, List.of(), meaning, act, now -> Map.of(List.of(), value.applyAsLong(now)));
     }
 
     /** A gauge with a fractional value, such as seconds or a ratio. */
     static Metric fraction(String name, String meaning, String act, ToDoubleFunction<Reading> value) {
-        return new Numbers(
-                new Description(name, Kind.GAUGE, List.of(), meaning, act),
-                seen -> Map.of(List.of(), value.applyAsDouble(seen.now())));
+        return gauges(name, List.of(), meaning, act, now -> Map.of(List.of(), value.applyAsDouble(now)));
     }
 
     /** The growth of {@code counted} per second, over about the last minute. */

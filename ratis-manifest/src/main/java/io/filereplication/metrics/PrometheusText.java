@@ -42,8 +42,7 @@ public final class PrometheusText {
     private void family(Metric metric, List<Sample> groups) {
         String name = nameOf(metric);
         Metric.Description description = metric.description();
-        text.append("# HELP ").append(name).append(' ');
-        escape(description.meaning(), false);
+        text.append("# HELP ").append(name).append(' ').append(escape(description.meaning()));
         text.append("\n# TYPE ").append(name).append(' ');
         text.append(description.kind().name().toLowerCase(Locale.ROOT)).append('\n');
         for (Sample group : groups) {
@@ -73,8 +72,7 @@ public final class PrometheusText {
         char before = '{';
         for (Map.Entry<String, String> label : labels.entrySet()) {
             text.append(before).append(label.getKey()).append("=\"");
-            escape(label.getValue(), true);
-            text.append('"');
+            text.append(escape(label.getValue()).replace("\"", "\\\"")).append('"');
             before = ',';
         }
         text.append("} ").append(number(value)).append('\n');
@@ -92,18 +90,7 @@ public final class PrometheusText {
         return more;
     }
 
-    private void escape(String raw, boolean isQuoted) {
-        for (int i = 0; i < raw.length(); i++) {
-            char c = raw.charAt(i);
-            if (c == '\\') {
-                text.append("\\\\");
-            } else if (c == '\n') {
-                text.append("\\n");
-            } else if (c == '"' && isQuoted) {
-                text.append("\\\"");
-            } else {
-                text.append(c);
-            }
-        }
+    private static String escape(String raw) {
+        return raw.replace("\\", "\\\\").replace("\n", "\\n");
     }
 }

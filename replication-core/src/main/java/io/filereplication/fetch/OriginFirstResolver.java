@@ -4,7 +4,6 @@ import io.filereplication.FilePath;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 
@@ -33,21 +32,13 @@ public final class OriginFirstResolver implements PeerResolver {
 
     @Override
     public List<NodeId> candidates(NodeId origin, FilePath path) {
-        List<Candidate> candidates = new ArrayList<>();
-        for (NodeId peer : membership.members()) {
-            if (!peer.equals(self)) {
-                Candidate candidate = rank(peer, origin, path);
-                if (candidate.condition() != PeerHealth.Condition.RESTING) {
-                    candidates.add(candidate);
-                }
-            }
-        }
-        candidates.sort(BEST_FIRST);
-        List<NodeId> peers = new ArrayList<>(candidates.size());
-        for (Candidate candidate : candidates) {
-            peers.add(candidate.peer());
-        }
-        return peers;
+        return membership.members().stream()
+                .filter(peer -> !peer.equals(self))
+                .map(peer -> rank(peer, origin, path))
+                .filter(candidate -> candidate.condition() != PeerHealth.Condition.RESTING)
+                .sorted(BEST_FIRST)
+                .map(Candidate::peer)
+                .toList();
     }
 
     private Candidate rank(NodeId peer, NodeId origin, FilePath path) {

@@ -2,18 +2,15 @@ package io.filereplication.wire;
 
 import io.filereplication.NodeId;
 import java.io.IOException;
-import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFileAttributes;
-import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Base64;
-import java.util.EnumSet;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Set;
@@ -37,8 +34,6 @@ final class SecretsFile {
     private static final long MAX_BYTES = 64 * 1024;
     private static final String BYTE_ORDER_MARK = "\ufeff";
     private static final String RAW_KEY_ID = "default";
-    private static final Set<PosixFilePermission> OTHERS = EnumSet.of(
-            PosixFilePermission.OTHERS_READ, PosixFilePermission.OTHERS_WRITE, PosixFilePermission.OTHERS_EXECUTE);
 
     private final Path path;
     /** The beginning of log lines: the node's name, if known. */
@@ -126,9 +121,7 @@ final class SecretsFile {
     }
 
     private static List<ClusterSecret> read(Path path, Stat stat) throws IOException {
-        Set<PosixFilePermission> others = EnumSet.copyOf(OTHERS);
-        others.retainAll(PosixFilePermissions.fromString(stat.permissions()));
-        if (!others.isEmpty()) {
+        if (!stat.permissions().endsWith("---")) {
             throw new IOException("Secrets file " + path + " has the permissions " + stat.permissions()
                     + ": only its owner and group may have access, so run 'chmod o-rwx " + path + "'");
         }
@@ -137,11 +130,7 @@ final class SecretsFile {
                     "Secrets file " + path + " has " + stat.sizeBytes() + " bytes, the limit is " + MAX_BYTES);
         }
         try {
-            String text = StandardCharsets.UTF_8
-                    .newDecoder()
-                    .decode(ByteBuffer.wrap(Files.readAllBytes(path)))
-                    .toString();
-            return parse(text, "secrets file " + path);
+            return parse(Files.readString(path), "secrets file " + path);
         } catch (CharacterCodingException e) {
             throw new IOException("Secrets file " + path + " is not UTF-8 text", e);
         }

@@ -111,7 +111,7 @@ public final class BackupCommand extends ControlCommand {
     public Integer call() throws CommandFailure, IOException, InterruptedException {
         requireOneTask();
         Path backups = directory.toAbsolutePath().normalize();
-        StoredBackups stored = new StoredBackups(backups, streams, output);
+        StoredBackups stored = new StoredBackups(backups, this);
         if (list) {
             return stored.list();
         }

@@ -106,14 +106,13 @@ final class BackupRestore {
         return lost > 0 ? ExitCode.NOT_FOUND.number() : code;
     }
 
-    private void addAll(Spool<Operation> operations, Parts parts) throws IOException {
-        Spool.Cursor<Operation> all = operations.read();
-        for (Operation operation = all.next(); operation != null; operation = all.next()) {
+    private void addAll(Spool<Operation> operations, Parts parts) throws CommandFailure, IOException {
+        operations.read().forEach(operation -> {
             parts.add(operation);
             if (options.dryRun() && operation.source().isEmpty()) {
                 command.printPlan(operation.path(), "deleted");
             }
-        }
+        });
     }
 
     private void compare(Spool.Sink<Operation> puts, Spool<Operation> deletes) throws CommandFailure, IOException {

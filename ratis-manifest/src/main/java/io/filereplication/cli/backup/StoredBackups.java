@@ -1,10 +1,10 @@
 package io.filereplication.cli.backup;
 
 import io.filereplication.FileEntry;
-import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupCheck;
@@ -31,14 +31,14 @@ final class StoredBackups {
 
     private final Path directory;
     private final Streams streams;
-    private final OutputOption output;
+    private final ControlCommand command;
     private boolean hasFault;
     private long hashedBytes;
 
-    StoredBackups(Path directory, Streams streams, OutputOption output) {
+    StoredBackups(Path directory, ControlCommand command) {
         this.directory = directory;
-        this.streams = streams;
-        this.output = output;
+        this.streams = command.streams;
+        this.command = command;
     }
 
     /** For example "3 files of 1.5 MiB below 'sales/', 2h 5m old". */
@@ -96,10 +96,8 @@ final class StoredBackups {
         for (Backup backup : all) {
             String cluster = backup.history().isEmpty()
                     ? "unknown"
-                    : Paths.printable(backup.history()
-                            .substring(
-                                    0, Math.min(CLUSTER_CHARS, backup.history().length())));
-            print(
+                    : Paths.printable(("%." + CLUSTER_CHARS + "s").formatted(backup.history()));
+            command.report(
                     json(backup),
                     backup.directory().getFileName() + "  " + describe(backup, now)
                             + (hasSeveralClusters ? ", cluster " + cluster : ""));
@@ -112,7 +110,7 @@ final class StoredBackups {
         if (all.isEmpty() && !hasFault) {
             throw none(directory);
         }
-        try (Progress progress = output.progress(streams)) {
+        try (Progress progress = command.output.progress(streams)) {
             BackupCheck check =
                     checker(progress, all.stream().mapToLong(Backup::bytes).sum());
             for (Backup backup : all) {
@@ -137,14 +135,14 @@ final class StoredBackups {
             json.put("intact", false);
             result = " is damaged: its list cannot be used";
         }
-        print(json, backup.directory() + result);
+        command.report(json, backup.directory() + result);
     }
 
     private void print(Backup backup, FileEntry entry, BackupCheck.Found found) {
         Json json = Json.of("directory", backup.directory().toString())
                 .put("path", entry.path().value())
                 .put("outcome", found.toString());
-        print(json, entry.path() + " is " + found + " in " + backup.directory());
+        command.report(json, entry.path() + " is " + found + " in " + backup.directory());
     }
 
     private BackupCheck checker(Progress progress, long totalBytes) {
@@ -167,7 +165,7 @@ final class StoredBackups {
         Pruning.Report report = new Pruning.Report() {
             @Override
             public void deleted(Backup backup) {
-                print(
+                command.report(
                         json(backup).put("pruned", !isDryRun),
                         backup.directory() + (isDryRun ? " would be pruned" : " is pruned"));
             }
@@ -177,7 +175,7 @@ final class StoredBackups {
                 streams.err().println(sentence);
             }
         };
-        try (Progress progress = output.progress(streams)) {
+        try (Progress progress = command.output.progress(streams)) {
             hasFault = !new Pruning(directory, keep, prefix, checker(progress, 0), report)
                     .run(Instant.now(), written, isDryRun);
         } catch (FileSystemException e) {
@@ -199,10 +197,6 @@ final class StoredBackups {
                 .putIf(backup.logIndex() >= 0, "log_index", backup.logIndex())
                 .putIf(backup.excluded() >= 0, "excluded", backup.excluded())
                 .put("history", backup.history());
-    }
-
-    private void print(Json json, String sentence) {
-        streams.out().println(output.json ? json.toString() : sentence);
     }
 
     private int end() throws CommandFailure {

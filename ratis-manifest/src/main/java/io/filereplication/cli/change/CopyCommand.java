@@ -318,9 +318,8 @@ public abstract class CopyCommand extends ControlCommand {
     /** An equal file at the new path is no obstacle, so an interrupted command can be run again. */
     private void add(Step step, @Nullable FileEntry present, Parts parts) throws CommandFailure, IOException {
         FileEntry from = step.from();
-        boolean isEqual = present != null
-                && present.hasContent(from.sha256(), from.sizeBytes())
-                && S3Files.hasAttributes(present, from.attributes());
+        boolean isEqual =
+                present != null && present.hasContentOf(from) && S3Files.hasAttributes(present, from.attributes());
         if (present != null && !isEqual && !force) {
             throw new CommandFailure(
                     ExitCode.REFUSED,

@@ -1,7 +1,6 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.FileEntry;
-import io.filereplication.FilePath;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
@@ -115,9 +114,7 @@ public final class RmCommand extends ControlCommand {
     }
 
     private void removeFiles(Spool.Cursor<Name> names, Parts parts) throws CommandFailure, IOException {
-        for (Name name = names.next(); name != null; name = names.next()) {
-            parts.add(Operation.delete(name.path()));
-        }
+        names.forEach(name -> parts.add(Operation.delete(name.path())));
         if (list == null && !parts.isOneChange()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -130,7 +127,7 @@ public final class RmCommand extends ControlCommand {
                     Commit.print(finding, this);
                 }
                 if (!isRemoved) {
-                    absent.add(new Name(FilePath.ofUtf8(finding.getPath().toByteArray()), false));
+                    absent.add(new Name(Operation.path(finding.getPath()), false));
                 }
             });
             if (absent.size() > 0) {

@@ -65,12 +65,7 @@ public final class TrashCommand {
                     "Destroy " + (name == null ? "all files" : name) + " in the trash of every member for good?",
                     streams);
             RequestProto request = RequestProto.newBuilder()
-                    .setEmptyTrash(
-                            name == null
-                                    ? ""
-                                    : name.isDirectory()
-                                            ? name.prefix()
-                                            : name.path().value())
+                    .setEmptyTrash(name == null ? "" : name.path().value() + (name.isDirectory() ? "/" : ""))
                     .build();
             List<EmptiedTrashProto> members = new ArrayList<>();
             int code;

@@ -22,29 +22,36 @@ import picocli.CommandLine.Parameters;
         synopsisSubcommandLabel = "COMMAND",
         mixinStandardHelpOptions = true)
 public final class MemberCommand {
-    private static final String FORCE =
-            "Does not wait until enough remaining voters have every file. Use this if members with the files are lost."
-                    + " A quorum of the voters is still needed, before and after the change; without one, see 'member recover'.";
-
-    @Command(
-            name = "add",
-            description = "Adds a running node that was started with --join.",
-            mixinStandardHelpOptions = true)
-    public static final class Add extends ControlCommand {
-        @Parameters(
-                paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
-                description = "The new member, with the addresses of its --peer option.")
-        private String member = "";
-
+    /** A change of the members. */
+    private abstract static class Change extends ControlCommand {
         @Option(
                 names = "--wait",
                 paramLabel = "DURATION",
                 defaultValue = "30s",
                 description = "How long to wait; default: ${DEFAULT-VALUE}.")
-        private Duration wait = Duration.ofSeconds(30);
+        Duration wait = Duration.ofSeconds(30);
 
-        @Option(names = "--force", description = FORCE)
-        private boolean force;
+        @Option(
+                names = "--force",
+                description =
+                        "Does not wait until enough remaining voters have every file. Use this if members with the files are lost."
+                                + " A quorum of the voters is still needed, before and after the change; without one, see 'member recover'.")
+        boolean force;
+
+        Change(Streams streams) {
+            super(streams);
+        }
+    }
+
+    @Command(
+            name = "add",
+            description = "Adds a running node that was started with --join.",
+            mixinStandardHelpOptions = true)
+    public static final class Add extends Change {
+        @Parameters(
+                paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
+                description = "The new member, with the addresses of its --peer option.")
+        private String member = "";
 
         @Option(
                 names = "--listener",
@@ -78,19 +85,9 @@ public final class MemberCommand {
             name = "remove",
             description = "Removes a member, running or not. Do not use its id again.",
             mixinStandardHelpOptions = true)
-    public static final class Remove extends ControlCommand {
+    public static final class Remove extends Change {
         @Parameters(paramLabel = "ID", description = "The member.")
         private String member = "";
-
-        @Option(
-                names = "--wait",
-                paramLabel = "DURATION",
-                defaultValue = "30s",
-                description = "How long to wait; default: ${DEFAULT-VALUE}.")
-        private Duration wait = Duration.ofSeconds(30);
-
-        @Option(names = "--force", description = FORCE)
-        private boolean force;
 
         public Remove(Streams streams) {
             super(streams);

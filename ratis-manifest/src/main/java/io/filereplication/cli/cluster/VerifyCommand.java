@@ -1,7 +1,7 @@
 package io.filereplication.cli.cluster;
 
+import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.Paths;
-import io.filereplication.cli.console.SizeConverter;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
@@ -17,6 +17,7 @@ import io.filereplication.status.NodeStatus;
 import java.time.Duration;
 import java.util.Map;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -61,6 +62,13 @@ public final class VerifyCommand extends ControlCommand {
 
     @Option(names = "--force", description = "With --accept: deletes these files even if they cannot be restored.")
     private boolean force;
+
+    static final class SizeConverter implements ITypeConverter<Long> {
+        @Override
+        public Long convert(String value) {
+            return Arguments.bytes(value);
+        }
+    }
 
     public VerifyCommand(Streams streams) {
         super(streams);

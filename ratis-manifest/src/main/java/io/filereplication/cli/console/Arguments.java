@@ -115,7 +115,7 @@ public final class Arguments {
     }
 
     /** Parses a size such as {@code 20MB} or {@code 1.5GiB}. */
-    static long bytes(String text) {
+    public static long bytes(String text) {
         try {
             return FileReplicationConfigKeys.parseSize(text).getSize();
         } catch (IllegalArgumentException e) {

@@ -3,10 +3,13 @@ package io.filereplication.cli.console;
 import io.filereplication.FilePath;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
+import java.util.regex.Pattern;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Converts file paths between arguments and messages. */
 public final class Paths {
+    private static final Pattern CONTROL = Pattern.compile("\\p{Cc}");
+
     private Paths() {}
 
     public static FilePath file(String path) throws CommandFailure {
@@ -32,17 +35,6 @@ public final class Paths {
 
     /** Returns {@code text} with its control characters replaced. The text may come from an untrusted source and must not control the terminal. */
     public static String printable(String text) {
-        return text.codePoints()
-                .collect(
-                        StringBuilder::new,
-                        (safe, c) -> {
-                            if (Character.isISOControl(c)) {
-                                safe.append('?');
-                            } else {
-                                safe.appendCodePoint(c);
-                            }
-                        },
-                        StringBuilder::append)
-                .toString();
+        return CONTROL.matcher(text).replaceAll("?");
     }
 }

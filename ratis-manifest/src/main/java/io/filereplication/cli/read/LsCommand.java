@@ -5,15 +5,13 @@ import io.filereplication.FilePath;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
-import io.filereplication.manifest.ManifestCodec;
+import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.ListProto;
-import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
-import java.util.ArrayList;
 import java.util.List;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -86,7 +84,11 @@ public final class LsCommand extends ControlCommand {
         long left = limit;
         FilePath last = after;
         while (left > 0) {
-            List<FileEntry> page = page(client, prefix, last, (int) Math.min(PAGE, left));
+            ListProto.Builder list = ListProto.newBuilder().setPrefix(prefix).setLimit((int) Math.min(PAGE, left));
+            if (last != null) {
+                list.setAfter(ByteString.copyFrom(last.toUtf8()));
+            }
+            List<FileEntry> page = RegisteredFiles.page(client, list);
             if (page.isEmpty()) {
                 return;
             }
@@ -94,19 +96,6 @@ public final class LsCommand extends ControlCommand {
             left -= page.size();
             last = page.get(page.size() - 1).path();
         }
-    }
-
-    private static List<FileEntry> page(ControlClient client, String prefix, @Nullable FilePath behind, int entries)
-            throws CommandFailure {
-        ListProto.Builder list = ListProto.newBuilder().setPrefix(prefix).setLimit(entries);
-        if (behind != null) {
-            list.setAfter(ByteString.copyFrom(behind.toUtf8()));
-        }
-        List<FileEntry> page = new ArrayList<>();
-        client.run(
-                RequestProto.newBuilder().setList(list).build(),
-                reply -> reply.getEntries().getEntriesList().forEach(entry -> page.add(ManifestCodec.entry(entry))));
-        return page;
     }
 
     private void print(List<FileEntry> page) {

@@ -5,7 +5,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
-import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
 import java.nio.channels.SeekableByteChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.FileAlreadyExistsException;
@@ -71,20 +71,11 @@ public final class SecretCommand {
             if (isForS3) {
                 return generateS3Key();
             }
-            byte[] secret = new byte[ClusterSecrets.MIN_SECRET_BYTES];
-            new SecureRandom().nextBytes(secret);
+            byte[] secret = random(ClusterSecrets.MIN_SECRET_BYTES);
             try {
                 // Rejects an id that a node would reject.
                 ClusterSecrets accepted = ClusterSecrets.of(id, secret);
-                String line = id + ":" + Base64.getEncoder().encodeToString(secret) + "\n";
-                if (file == null) {
-                    streams.out().print(line);
-                    streams.requireWritten();
-                } else {
-                    write(file, line);
-                    streams.out().println(accepted + " in " + file);
-                }
-                return ExitCode.OK.number();
+                return output(id + ":" + Base64.getEncoder().encodeToString(secret) + "\n", accepted.toString());
             } catch (IllegalArgumentException e) {
                 throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ": choose another --id", e);
             }
@@ -94,13 +85,19 @@ public final class SecretCommand {
             String keyId = "FR" + randomHex(9).toUpperCase(Locale.ROOT);
             String profile =
                     "[default]\naws_access_key_id = " + keyId + "\naws_secret_access_key = " + randomHex(20) + "\n";
+            if (file != null) {
+                createDirectoryOf(file);
+            }
+            return output(profile, "S3 key " + keyId);
+        }
+
+        private int output(String secret, String name) throws CommandFailure {
             if (file == null) {
-                streams.out().print(profile);
+                streams.out().print(secret);
                 streams.requireWritten();
             } else {
-                createDirectoryOf(file);
-                write(file, profile);
-                streams.out().println("S3 key " + keyId + " in " + file);
+                write(file, secret);
+                streams.out().println(name + " in " + file);
             }
             return ExitCode.OK.number();
         }
@@ -124,9 +121,13 @@ public final class SecretCommand {
 
         /** Hexadecimal, so that the text needs no quoting in a URL or a shell. */
         private static String randomHex(int bytes) {
+            return HexFormat.of().formatHex(random(bytes));
+        }
+
+        private static byte[] random(int bytes) {
             byte[] random = new byte[bytes];
             new SecureRandom().nextBytes(random);
-            return HexFormat.of().formatHex(random);
+            return random;
         }
 
         private static void write(Path file, String line) throws CommandFailure {
@@ -134,10 +135,7 @@ public final class SecretCommand {
                     file,
                     Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
                     PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("r--------")))) {
-                ByteBuffer bytes = ByteBuffer.wrap(line.getBytes(StandardCharsets.US_ASCII));
-                while (bytes.hasRemaining()) {
-                    out.write(bytes);
-                }
+                Channels.newOutputStream(out).write(line.getBytes(StandardCharsets.US_ASCII));
             } catch (FileAlreadyExistsException e) {
                 throw new CommandFailure(
                         ExitCode.USAGE, file + " exists, and a lost secret would lock nodes out: name a new file", e);

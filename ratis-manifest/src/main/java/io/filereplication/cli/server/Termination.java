@@ -2,6 +2,7 @@ package io.filereplication.cli.server;
 
 import java.lang.reflect.Proxy;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -24,12 +25,16 @@ final class Termination {
         try {
             Class<?> signalClass = Class.forName("sun.misc.Signal");
             Class<?> handlerClass = Class.forName("sun.misc.SignalHandler");
-            Handler handler = new Handler(onFirst);
+            AtomicBoolean hasHeard = new AtomicBoolean();
             Object proxy = Proxy.newProxyInstance(
                     Termination.class.getClassLoader(), new Class<?>[] {handlerClass}, (self, method, arguments) -> {
                         if (method.getName().equals("handle")) {
-                            handler.handle(
-                                    (int) signalClass.getMethod("getNumber").invoke(arguments[0]));
+                            if (hasHeard.getAndSet(true)) {
+                                int signal =
+                                        (int) signalClass.getMethod("getNumber").invoke(arguments[0]);
+                                Runtime.getRuntime().halt(KILLED_BY_SIGNAL + signal);
+                            }
+                            onFirst.run();
                             return null;
                         }
                         return switch (method.getName()) {
@@ -47,25 +52,6 @@ final class Termination {
             LOG.warn(
                     "This JVM does not allow signal handlers: SIGTERM ends the node with exit code 143 and without a clean close",
                     e);
-        }
-    }
-
-    private static final class Handler {
-        private final Runnable onFirst;
-        private boolean heard;
-
-        Handler(Runnable onFirst) {
-            this.onFirst = onFirst;
-        }
-
-        void handle(int signal) {
-            synchronized (this) {
-                if (heard) {
-                    Runtime.getRuntime().halt(KILLED_BY_SIGNAL + signal);
-                }
-                heard = true;
-            }
-            onFirst.run();
         }
     }
 }

@@ -6,7 +6,6 @@ import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
@@ -114,11 +113,16 @@ public final class RegisteredFiles {
     }
 
     private @Nullable FileEntry first(ListProto.Builder list) throws CommandFailure {
-        List<EntryProto> entries = new ArrayList<>();
+        return page(client, list).stream().findFirst().orElse(null);
+    }
+
+    /** Returns the entries that one request lists. */
+    public static List<FileEntry> page(ControlClient client, ListProto.Builder list) throws CommandFailure {
+        List<FileEntry> page = new ArrayList<>();
         client.run(
                 RequestProto.newBuilder().setList(list).build(),
-                reply -> entries.addAll(reply.getEntries().getEntriesList()));
-        return entries.isEmpty() ? null : ManifestCodec.entry(entries.get(0));
+                reply -> reply.getEntries().getEntriesList().forEach(entry -> page.add(ManifestCodec.entry(entry))));
+        return page;
     }
 
     /**

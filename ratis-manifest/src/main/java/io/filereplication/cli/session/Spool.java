@@ -60,6 +60,13 @@ public final class Spool<T> implements AutoCloseable {
         /** Returns the next item, or null at the end. */
         @Nullable
         T next() throws IOException;
+
+        /** Passes the remaining items to {@code sink}. */
+        default void forEach(Sink<T> sink) throws CommandFailure, IOException {
+            for (T item = next(); item != null; item = next()) {
+                sink.accept(item);
+            }
+        }
     }
 
     /** Receives the items of a list that may be larger than the heap, one at a time. */

@@ -5,11 +5,8 @@ import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.change.Operation;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
-import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.sync.Comparison.Action;
-import io.filereplication.cli.sync.Comparison.Step;
 import io.filereplication.cli.sync.DirectorySource.Rules;
-import io.filereplication.cli.sync.SourceTree.LocalFile;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
@@ -111,12 +108,11 @@ public final class PutCommand extends ControlCommand {
             int code = change.commit(commit, false, entry -> Commit.print(entry, this));
             long unchanged = change.count(Action.UNCHANGED);
             if (output.json) {
-                Spool.Cursor<Step<LocalFile>> steps = change.steps();
-                for (Step<LocalFile> step = steps.next(); step != null; step = steps.next()) {
+                change.steps().forEach(step -> {
                     if (step.action() == Action.UNCHANGED) {
                         Commit.print(Objects.requireNonNull(step.entry()), this);
                     }
-                }
+                });
             } else if (unchanged > 0 && !output.quiet) {
                 streams.out()
                         .println(unchanged + (unchanged == 1 ? " file was" : " files were")

@@ -333,12 +333,11 @@ public final class SourceTree implements AutoCloseable {
         if (!Files.exists(root) || !Stamp.of(root).isSameInode(rootStamp)) {
             throw Commit.changed(root.toString(), "it is gone, or another directory");
         }
-        Spool.Cursor<LocalFile> all = sources();
-        for (LocalFile source = all.next(); source != null; source = all.next()) {
+        sources().forEach(source -> {
             if (source.role == Role.FILE && !Files.exists(file(source.path))) {
                 throw Commit.changed(file(source.path).toString(), "it is gone");
             }
-        }
+        });
     }
 
     /** Returns true if the file of {@code source} still has its stamp. */

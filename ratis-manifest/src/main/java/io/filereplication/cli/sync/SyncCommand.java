@@ -5,7 +5,6 @@ import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
-import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.sync.Comparison.Action;
 import io.filereplication.cli.sync.Comparison.Step;
 import io.filereplication.cli.sync.DirectorySource.Rules;
@@ -117,7 +116,7 @@ public final class SyncCommand extends ControlCommand {
                 code = change.deleteFolders();
             }
             if (output.json || !output.quiet || isDryRun) {
-                printSteps(change);
+                change.steps().forEach(this::print);
                 printSummary(change);
             }
             change.printNotes();
@@ -128,21 +127,18 @@ public final class SyncCommand extends ControlCommand {
         }
     }
 
-    private void printSteps(TreeChange change) throws IOException {
-        Spool.Cursor<Step<LocalFile>> steps = change.steps();
-        for (Step<LocalFile> step = steps.next(); step != null; step = steps.next()) {
-            String action = switch (step.action()) {
-                case NEW -> "new";
-                case CHANGED -> "changed";
-                case DELETED, IN_THE_WAY -> "deleted";
-                case STAYS, PROTECTED, UNSEEN -> output.json ? "stays" : "";
-                case UNCHANGED, AGAIN -> "";
-            };
-            if (!action.isEmpty()) {
-                report(
-                        Json.of("path", step.path().value()).put("action", action),
-                        "%-8s %s".formatted(action, step.path()));
-            }
+    private void print(Step<LocalFile> step) {
+        String action = switch (step.action()) {
+            case NEW -> "new";
+            case CHANGED -> "changed";
+            case DELETED, IN_THE_WAY -> "deleted";
+            case STAYS, PROTECTED, UNSEEN -> output.json ? "stays" : "";
+            case UNCHANGED, AGAIN -> "";
+        };
+        if (!action.isEmpty()) {
+            report(
+                    Json.of("path", step.path().value()).put("action", action),
+                    "%-8s %s".formatted(action, step.path()));
         }
     }
 

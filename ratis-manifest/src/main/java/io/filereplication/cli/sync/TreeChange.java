@@ -123,9 +123,8 @@ final class TreeChange implements AutoCloseable {
             if (tree.files() == 0) {
                 return true;
             }
-            Spool.Cursor<LocalFile> few = tree.files() <= Inventory.MAX_PATHS ? tree.sources() : () -> null;
-            for (LocalFile file = few.next(); file != null; file = few.next()) {
-                paths.add(file.path());
+            if (tree.files() <= Inventory.MAX_PATHS) {
+                tree.sources().forEach(file -> paths.add(file.path()));
             }
         }
         inventory = new Inventory(command, tree.prefix(), paths, true);
@@ -239,13 +238,10 @@ final class TreeChange implements AutoCloseable {
      * @param after a later inventory
      */
     private @Nullable FilePath changedByOthers(Spool.Cursor<Registered> before, Spool.Cursor<Registered> after)
-            throws IOException {
+            throws CommandFailure, IOException {
         try (Spool<Step<LocalFile>> byPath = Spool.sorted(STEPS, Comparator.comparing(Step::path))) {
-            Spool.Cursor<Step<LocalFile>> own = steps.read();
-            for (Step<LocalFile> step = own.next(); step != null; step = own.next()) {
-                byPath.add(step);
-            }
-            own = byPath.read();
+            steps().forEach(byPath::add);
+            Spool.Cursor<Step<LocalFile>> own = byPath.read();
             Step<LocalFile> step = own.next();
             Registered old = before.next();
             Registered now = after.next();
@@ -272,23 +268,19 @@ final class TreeChange implements AutoCloseable {
     private static boolean isEqual(@Nullable Registered a, @Nullable Registered b) {
         return a != null
                 && b != null
-                && a.entry().hasContent(b.entry().sha256(), b.entry().sizeBytes())
+                && a.entry().hasContentOf(b.entry())
                 && a.entry().attributes().equals(b.entry().attributes());
     }
 
     private void plan(Parts parts, boolean isConditional) throws CommandFailure, IOException {
         FormerPaths former = new FormerPaths();
-        Spool.Cursor<Step<LocalFile>> all = steps();
-        for (Step<LocalFile> step = all.next(); step != null; step = all.next()) {
-            former.add(step.entry());
-        }
-        all = steps();
-        for (Step<LocalFile> step = all.next(); step != null; step = all.next()) {
+        steps().forEach(step -> former.add(step.entry()));
+        steps().forEach(step -> {
             if (step.action().puts() || step.action().deletes()) {
                 Operation operation = step.action().puts() ? put(step, former) : delete(step);
                 parts.add(isConditional ? operation.expecting(step.path(), step.entry()) : operation);
             }
-        }
+        });
     }
 
     private Operation put(Step<LocalFile> step, FormerPaths former) throws CommandFailure, IOException {

@@ -88,6 +88,7 @@ public final class BackupWriter {
     private final ByteBuffer buffer = ByteBuffer.allocate(COPY_BYTES);
 
     private List<FileEntry> files = List.of();
+    private List<FilePath> paths = List.of();
     /** The indexes of the files that are in the new backup, and intact. */
     private final BitSet done = new BitSet();
 
@@ -199,6 +200,7 @@ public final class BackupWriter {
 
     private void begin(View view) {
         files = view.files();
+        paths = files.stream().map(FileEntry::path).toList();
         totalBytes = files.stream().mapToLong(FileEntry::sizeBytes).sum();
     }
 
@@ -309,21 +311,9 @@ public final class BackupWriter {
         }
     }
 
+    /** Returns a negative number if the backup has no such file. */
     private int indexOf(FilePath path) {
-        int low = 0;
-        int high = files.size() - 1;
-        while (low <= high) {
-            int middle = (low + high) >>> 1;
-            int order = files.get(middle).path().compareTo(path);
-            if (order == 0) {
-                return middle;
-            } else if (order < 0) {
-                low = middle + 1;
-            } else {
-                high = middle - 1;
-            }
-        }
-        return -1;
+        return Collections.binarySearch(paths, path);
     }
 
     private Path file(FileEntry entry) {

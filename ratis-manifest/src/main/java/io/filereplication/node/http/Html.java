@@ -1,8 +1,7 @@
 package io.filereplication.node.http;
 
+import io.filereplication.Sha256;
 import java.nio.charset.StandardCharsets;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.Base64;
 import java.util.Collection;
 import java.util.stream.Collectors;
@@ -32,7 +31,8 @@ record Html(String markup) {
             """;
 
     /** The Content-Security-Policy: allows the style of these pages, and no script, image, form or frame. */
-    static final String SECURITY_POLICY = "default-src 'none'; style-src 'sha256-" + sha256(STYLE)
+    static final String SECURITY_POLICY = "default-src 'none'; style-src 'sha256-"
+            + Base64.getEncoder().encodeToString(Sha256.newDigest().digest(STYLE.getBytes(StandardCharsets.UTF_8)))
             + "'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
     /** Substitutes the {@code parts} for the {@code {}} placeholders. Parts that are not markup are escaped. */
@@ -78,14 +78,5 @@ record Html(String markup) {
             }
         });
         return escaped.toString();
-    }
-
-    private static String sha256(String text) {
-        try {
-            byte[] digest = MessageDigest.getInstance("SHA-256").digest(text.getBytes(StandardCharsets.UTF_8));
-            return Base64.getEncoder().encodeToString(digest);
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("Every Java has SHA-256", e);
-        }
     }
 }

@@ -18,12 +18,8 @@ final class Runbook {
 
     /** Reads the runbook from the jar. It is empty in a development build without the document. */
     static Runbook load() {
-        return new Runbook(resource("runbook.html"));
-    }
-
-    private static String resource(String name) {
-        try (InputStream document = Runbook.class.getResourceAsStream(name)) {
-            return document == null ? "" : new String(document.readAllBytes(), StandardCharsets.UTF_8);
+        try (InputStream document = Runbook.class.getResourceAsStream("runbook.html")) {
+            return new Runbook(document == null ? "" : new String(document.readAllBytes(), StandardCharsets.UTF_8));
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }

@@ -212,18 +212,7 @@ record StatusPage(
 
     private Html silentMember(NodeId id) {
         Duration since = sample.sinceAnswer().get(id);
-        return row(
-                id,
-                State.DOWN,
-                UNKNOWN,
-                since == null ? "never" : duration(since) + " ago",
-                UNKNOWN,
-                UNKNOWN,
-                UNKNOWN,
-                UNKNOWN,
-                UNKNOWN,
-                UNKNOWN,
-                UNKNOWN);
+        return row(id, State.DOWN, UNKNOWN, since == null ? "never" : duration(since) + " ago");
     }
 
     private Html member(NodeStatus node) {
@@ -250,14 +239,16 @@ record StatusPage(
                 process.map(known -> duration(known.uptime())).orElse(UNKNOWN));
     }
 
+    /** Cells that are not given are unknown. */
     private Html row(NodeId id, State state, String... cells) {
         String[] labels = {
             "Role", "Last contact", "Log", "Files", "Missing", "Trash (oldest)", "Free space", "Version", "Up"
         };
         List<Html> rest = new ArrayList<>();
         for (int i = 0; i < labels.length; i++) {
-            Html none = new Html(cells[i].equals(UNKNOWN) ? " class=\"none\"" : "");
-            rest.add(Html.of("<td{} data-label=\"{}\">{}</td>", none, labels[i], cells[i]));
+            String cell = i < cells.length ? cells[i] : UNKNOWN;
+            Html none = new Html(cell.equals(UNKNOWN) ? " class=\"none\"" : "");
+            rest.add(Html.of("<td{} data-label=\"{}\">{}</td>", none, labels[i], cell));
         }
         return Html.of(
                 "<tr{}><td data-label=\"Member\"><span><b>{}</b> <small>{}</small><br><span class=\"{}\">{} {}</span></span></td>{}</tr>\n",
