@@ -80,14 +80,13 @@ public final class Main {
             Arguments.requireReadable(List.of(args));
             code = run(streams, args);
         } catch (CommandFailure e) {
-            streams.err().println(e.getMessage());
+            streams.notice(e.getMessage());
             code = e.code().number();
         }
         if (code != ExitCode.OK.number() && !Arguments.isWorkingDirectoryReadable()) {
-            streams.err()
-                    .println(
-                            "Relative paths do not work here, because Java cannot read the name of the working directory:"
-                                    + " run 'export LC_ALL=C.UTF-8' first, or use absolute paths");
+            streams.notice(
+                    "Relative paths do not work here, because Java cannot read the name of the working directory:"
+                            + " run 'export LC_ALL=C.UTF-8' first, or use absolute paths");
         }
         System.exit(code);
     }
@@ -163,9 +162,8 @@ public final class Main {
             }
             CommandLine next = command.getSubcommands().get(name);
             if (next == null) {
-                streams.err()
-                        .println("'" + command.getCommandSpec().qualifiedName() + "' has no command '" + name
-                                + "'. See --help");
+                streams.notice(
+                        "'" + command.getCommandSpec().qualifiedName() + "' has no command '" + name + "'. See --help");
                 return ExitCode.USAGE.number();
             }
             command = next;
@@ -221,7 +219,7 @@ public final class Main {
         all.setExpandAtFiles(false);
         all.registerConverter(java.time.Duration.class, text -> {
             if (text.strip().matches("0*[1-9]\\d*")) {
-                streams.err().println("Warning: '" + text + "' has no unit, so it means seconds: add s, m, h or d");
+                streams.notice("Warning: '" + text + "' has no unit, so it means seconds: add s, m, h or d");
             }
             return Arguments.duration(text);
         });
@@ -234,7 +232,7 @@ public final class Main {
             } else {
                 // Some of picocli's messages end with a period.
                 String message = String.valueOf(e.getMessage()).replaceFirst("(?<=\\p{Alpha})\\.$", "");
-                streams.err().println(message + suggestion(e) + ". See --help");
+                streams.notice(message + suggestion(e) + ". See --help");
             }
             return ExitCode.USAGE.number();
         });

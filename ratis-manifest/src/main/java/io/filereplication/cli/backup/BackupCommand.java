@@ -39,8 +39,7 @@ import picocli.CommandLine.Parameters;
             "On the disk of the node's files, a backup consists of hard links and needs no room. On another disk, only files that the last "
                     + "backup there does not have are copied, and an interrupted backup is continued. Every file is hashed. Never change them.",
             "--list, --check and --prune write no backup, and need no node."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class BackupCommand extends ControlCommand {
     /** The subcommands that users know from other programs, with the options that do the same. */
     private static final Map<String, String> GUESSES = Map.of(
@@ -119,10 +118,9 @@ public final class BackupCommand extends ControlCommand {
             return stored.check();
         }
         if (keep != null && "".equals(givenPrefix)) {
-            streams.err()
-                    .println("--prefix is empty, perhaps because a variable is: "
-                            + (prune ? "--prune" : "this is a backup of all files, and --keep")
-                            + " prunes the backups of all files");
+            streams.notice("--prefix is empty, perhaps because a variable is: "
+                    + (prune ? "--prune" : "this is a backup of all files, and --keep")
+                    + " prunes the backups of all files");
         }
         Path written = prune ? null : write(backups);
         return keep == null ? ExitCode.OK.number() : stored.prune(keep, givenPrefix, written, dryRun);
@@ -183,9 +181,8 @@ public final class BackupCommand extends ControlCommand {
         String meant = GUESSES.get(directory.toString());
         if (meant != null) {
             // No failure, because 0.2.0 accepts every name.
-            streams.err()
-                    .println("'" + directory + "' is taken for the directory of a new backup, " + backups
-                            + ". You may mean 'backup DIRECTORY " + meant + "'. If not, write ./" + directory);
+            streams.notice("'" + directory + "' is taken for the directory of a new backup, " + backups
+                    + ". You may mean 'backup DIRECTORY " + meant + "'. If not, write ./" + directory);
         }
         String name = freeName(backups);
         Map<String, Long> totals;
@@ -208,11 +205,10 @@ public final class BackupCommand extends ControlCommand {
         long copied = totals.getOrDefault("copied_bytes", 0L);
         ViewTotals view = ViewTotals.of(totals);
         if (local) {
-            streams.err()
-                    .println("This backup may be behind: it has what this node knows, and no quorum has confirmed that."
-                            + (view.hasIndex()
-                                    ? ""
-                                    : " It has the node's published files, which may be of different log indexes."));
+            streams.notice("This backup may be behind: it has what this node knows, and no quorum has confirmed that."
+                    + (view.hasIndex()
+                            ? ""
+                            : " It has the node's published files, which may be of different log indexes."));
         }
         Json json = Json.of("directory", backups.resolve(name).toString())
                 .put("files", files)

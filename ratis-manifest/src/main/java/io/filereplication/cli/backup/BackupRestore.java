@@ -81,12 +81,11 @@ final class BackupRestore {
 
     int run(Commit commit) throws CommandFailure, IOException {
         Instant now = Instant.now();
-        streams.err().println("Takes the backup " + backup.directory() + ": " + StoredBackups.describe(backup, now));
+        streams.notice("Takes the backup " + backup.directory() + ": " + StoredBackups.describe(backup, now));
         Backup other = choice.ofOtherCluster();
         if (other != null) {
-            streams.err()
-                    .println("The older backup " + other.directory() + " is of another cluster: "
-                            + StoredBackups.describe(other, now));
+            streams.notice("The older backup " + other.directory() + " is of another cluster: "
+                    + StoredBackups.describe(other, now));
         }
         int code;
         try (Parts parts = Parts.inSafeOrder();
@@ -140,10 +139,9 @@ final class BackupRestore {
         if (add(step, present == null ? "restored" : "replaced", puts) && present != null) {
             differing++;
             if (!options.dryRun()) {
-                streams.err()
-                        .println(present.path() + (options.replace() ? " is replaced" : " would be replaced")
-                                + ": it was registered at " + present.createdAt() + " with "
-                                + Amounts.size(present.sizeBytes()));
+                streams.notice(present.path() + (options.replace() ? " is replaced" : " would be replaced")
+                        + ": it was registered at " + present.createdAt() + " with "
+                        + Amounts.size(present.sizeBytes()));
             }
         }
     }
@@ -157,7 +155,7 @@ final class BackupRestore {
         Found found = options.delete() || options.dryRun() ? check.check(file, wanted) : BackupCheck.stat(file, wanted);
         if (found != Found.INTACT) {
             lost++;
-            streams.err().println(step.path() + " is " + found + " in the backup, so it is not restored");
+            streams.notice(step.path() + " is " + found + " in the backup, so it is not restored");
             return false;
         }
         restored++;
@@ -213,7 +211,7 @@ final class BackupRestore {
             Operation delete = Operation.delete(path).expecting(path, step.entry());
             deletes.add(step.action() == Action.IN_THE_WAY ? delete.inTheWay() : delete);
         } else if (options.dryRun() || others <= MAX_NAMED_OTHERS) {
-            streams.err().println(path + " is not in the backup, and stays");
+            streams.notice(path + " is not in the backup, and stays");
         }
     }
 
@@ -224,11 +222,10 @@ final class BackupRestore {
         if (beside == 0 || isNamed || !Files.exists(backup.directory().resolve(prefix))) {
             return;
         }
-        streams.err()
-                .println("The backup's prefix '" + prefix + "' includes more than " + prefix
-                        + "/, so --delete also deletes "
-                        + Amounts.files(beside) + " beside it, such as " + firstBeside + ": name " + prefix
-                        + "/ to restore that directory alone");
+        streams.notice("The backup's prefix '" + prefix + "' includes more than " + prefix
+                + "/, so --delete also deletes "
+                + Amounts.files(beside) + " beside it, such as " + firstBeside + ": name " + prefix
+                + "/ to restore that directory alone");
         if (!options.dryRun()) {
             commit.consent.ask("Go on?", streams);
         }
@@ -270,23 +267,20 @@ final class BackupRestore {
 
     private void summarize() throws CommandFailure {
         if (others > 0 && (!options.delete() || lost > 0)) {
-            streams.err()
-                    .println(Amounts.files(others) + " that the backup does not have "
-                            + (others == 1 ? "stays" : "stay")
-                            + (options.delete() ? ", because the backup is damaged" : ": --delete deletes such files"));
+            streams.notice(Amounts.files(others) + " that the backup does not have "
+                    + (others == 1 ? "stays" : "stay")
+                    + (options.delete() ? ", because the backup is damaged" : ": --delete deletes such files"));
         }
         if (same > 0 && !canConfirm) {
-            streams.err()
-                    .println(
-                            "The node has an older build, and cannot say if it has the bytes of registered files: run 'verify'");
+            streams.notice(
+                    "The node has an older build, and cannot say if it has the bytes of registered files: run 'verify'");
         }
         if (!command.output.json && same > 0) {
-            streams.out().println(same + (same == 1 ? " file was" : " files were") + " registered like this already");
+            streams.result(same + (same == 1 ? " file was" : " files were") + " registered like this already");
         }
         if (options.dryRun()) {
-            streams.err()
-                    .println("Nothing was done. " + Amounts.files(restored) + " would be restored, and "
-                            + (options.delete() && lost == 0 ? others : 0) + " deleted");
+            streams.notice("Nothing was done. " + Amounts.files(restored) + " would be restored, and "
+                    + (options.delete() && lost == 0 ? others : 0) + " deleted");
             streams.requireWritten();
         }
     }

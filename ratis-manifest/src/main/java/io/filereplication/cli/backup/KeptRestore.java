@@ -210,25 +210,22 @@ final class KeptRestore {
 
     private void report() throws CommandFailure {
         for (FilePath path : outdated) {
-            streams.err()
-                    .println(path
-                            + " is not restored, because this node has not finished its last change: try again later,"
-                            + " or on another node");
+            streams.notice(path
+                    + " is not restored, because this node has not finished its last change: try again later,"
+                    + " or on another node");
             unrestored.remove(path.value());
         }
         if (replacedStay > 0) {
-            streams.err()
-                    .println(Amounts.files(replacedStay)
-                            + " with an earlier version " + (replacedStay == 1 ? "stays as it is" : "stay as they are")
-                            + ": --replace takes that version");
+            streams.notice(Amounts.files(replacedStay)
+                    + " with an earlier version " + (replacedStay == 1 ? "stays as it is" : "stay as they are")
+                    + ": --replace takes that version");
         }
         for (String path : unrestored) {
             if (options.version() != null) {
-                streams.err()
-                        .println("This node keeps no version " + options.version() + " of " + path
-                                + ": 'restore --list' shows the versions that it keeps");
+                streams.notice("This node keeps no version " + options.version() + " of " + path
+                        + ": 'restore --list' shows the versions that it keeps");
             } else if (paths.lacksSlash(path)) {
-                streams.err().println(path + " was a directory: write " + path + "/ to restore its files");
+                streams.notice(path + " was a directory: write " + path + "/ to restore its files");
             } else {
                 Commit.print(ByteString.copyFromUtf8(path), PathOutcome.NOT_KEPT, command);
             }

@@ -32,8 +32,7 @@ import picocli.CommandLine.Parameters;
             "Every node keeps such files in its trash, by default for a day and up to a tenth of its disk.",
             "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
                     + "This includes registered files whose bytes the node has lost."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class RestoreCommand extends ControlCommand {
     @Parameters(
             arity = "0..*",
@@ -181,17 +180,14 @@ public final class RestoreCommand extends ControlCommand {
             FileEntry entry = each.entry();
             boolean isReplaced = each.present() != null;
             if (output.json) {
-                streams.out()
-                        .println(Json.of(entry)
-                                .put("deleted_at", each.at().toString())
-                                .put("registered", isReplaced));
+                streams.result(
+                        Json.of(entry).put("deleted_at", each.at().toString()).put("registered", isReplaced));
             } else {
                 String which = isReplaced || ofPath.size() > 1
                         ? "  (version " + entry.contentLsn() + (isReplaced ? ", replaced)" : ")")
                         : "";
-                streams.out()
-                        .println(String.format(
-                                "%10s  %s  %s%s", Amounts.size(entry.sizeBytes()), each.at(), entry.path(), which));
+                streams.result(String.format(
+                        "%10s  %s  %s%s", Amounts.size(entry.sizeBytes()), each.at(), entry.path(), which));
             }
         }
     }

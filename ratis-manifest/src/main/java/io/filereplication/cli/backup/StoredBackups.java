@@ -72,14 +72,14 @@ final class StoredBackups {
             return List.of(single);
         }
         for (Path unfinished : Backups.named(directory, Backups.State.UNFINISHED)) {
-            streams.err().println(unfinished + " is being written, or was interrupted: the next backup continues it");
+            streams.notice(unfinished + " is being written, or was interrupted: the next backup continues it");
         }
         return Backups.all(directory, (backup, failure) -> fault(failure));
     }
 
     private void fault(CommandFailure failure) {
         hasFault = true;
-        streams.err().println(failure.getMessage());
+        streams.notice(failure.getMessage());
     }
 
     int list() throws CommandFailure, IOException {
@@ -89,7 +89,7 @@ final class StoredBackups {
         Instant now = Instant.now();
         List<Backup> all = find();
         if (all.isEmpty() && !hasFault) {
-            streams.err().println("There is no backup in " + directory);
+            streams.notice("There is no backup in " + directory);
         }
         boolean hasSeveralClusters =
                 all.stream().map(Backup::history).distinct().count() > 1;
@@ -172,7 +172,7 @@ final class StoredBackups {
 
             @Override
             public void notice(String sentence) {
-                streams.err().println(sentence);
+                streams.notice(sentence);
             }
         };
         try (Progress progress = command.output.progress(streams)) {

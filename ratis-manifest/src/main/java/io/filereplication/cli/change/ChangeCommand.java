@@ -21,8 +21,7 @@ import picocli.CommandLine.Option;
         description = {
             "Puts and deletes files together or not at all, for example when small files are merged into a large one.",
             "If a path to delete is not registered, the rest is done and the command ends with exit code 3."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class ChangeCommand extends ControlCommand {
     private static final String ABSENT = "absent";
 

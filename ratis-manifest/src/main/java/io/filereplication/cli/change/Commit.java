@@ -150,9 +150,7 @@ public final class Commit {
             throws CommandFailure, IOException {
         checkLoss(parts.changes(), command);
         if (!parts.isOneChange()) {
-            command.streams
-                    .err()
-                    .println(parts.size() + " files do not fit into one change, so this command makes several");
+            command.streams.notice(parts.size() + " files do not fit into one change, so this command makes several");
         }
         int code = ExitCode.OK.number();
         long done = 0;
@@ -226,13 +224,11 @@ public final class Commit {
         if (command.output.quiet && !command.output.json) {
             return;
         }
-        command.streams
-                .out()
-                .println(
-                        command.output.json
-                                ? command.result(Json.of(entry))
-                                : entry.path() + " is registered: " + Amounts.size(entry.sizeBytes()) + ", sha256 "
-                                        + entry.sha256().hex());
+        command.streams.result(
+                command.output.json
+                        ? command.result(Json.of(entry))
+                        : entry.path() + " is registered: " + Amounts.size(entry.sizeBytes()) + ", sha256 "
+                                + entry.sha256().hex());
     }
 
     public static void print(FindingProto finding, ControlCommand command) {
@@ -245,7 +241,7 @@ public final class Commit {
         if (command.output.json) {
             Json json = Json.of("path", name.toStringUtf8())
                     .put(isRemoved || outcome == PathOutcome.ABSENT ? "removed" : "restored", isRemoved);
-            command.streams.out().println(command.result(json));
+            command.streams.result(command.result(json));
             return;
         }
         String line = switch (outcome) {
@@ -259,9 +255,9 @@ public final class Commit {
             case DAMAGED -> path + " is damaged in the backup, so it is not restored";
         };
         if (!isRemoved) {
-            command.streams.err().println(line);
+            command.streams.notice(line);
         } else if (!command.output.quiet) {
-            command.streams.out().println(line);
+            command.streams.result(line);
         }
     }
 }

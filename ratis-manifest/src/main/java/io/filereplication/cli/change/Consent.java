@@ -55,14 +55,12 @@ public final class Consent {
         if (countedBytes > maxBytes) {
             command.isUndoable = false;
             String what = "this command deletes or replaces " + Amounts.files(files);
-            command.streams
-                    .err()
-                    .println(
-                            maxBytes == 0
-                                    ? "This cannot be undone: " + what + ", and the node's trash is off"
-                                    : "This cannot be undone completely: " + what + ", which would take "
-                                            + Amounts.size(countedBytes) + " in the node's trash of "
-                                            + Amounts.size(maxBytes));
+            command.streams.notice(
+                    maxBytes == 0
+                            ? "This cannot be undone: " + what + ", and the node's trash is off"
+                            : "This cannot be undone completely: " + what + ", which would take "
+                                    + Amounts.size(countedBytes) + " in the node's trash of "
+                                    + Amounts.size(maxBytes));
         }
         return countedBytes > maxBytes;
     }

@@ -77,8 +77,7 @@ public abstract class CopyCommand extends ControlCommand {
             description = {
                 "Copies files within the cluster, with their attributes. Up to 10,000 files are one change.",
                 TARGETS
-            },
-            mixinStandardHelpOptions = true)
+            })
     public static final class Cp extends CopyCommand {
         public Cp(Streams streams) {
             super(streams, "cp", false);
@@ -90,8 +89,7 @@ public abstract class CopyCommand extends ControlCommand {
             description = {
                 "Moves files within the cluster. Up to 5,000 files are one change. Beyond that, each file is always at its old or its new path.",
                 TARGETS
-            },
-            mixinStandardHelpOptions = true)
+            })
     public static final class Mv extends CopyCommand {
         public Mv(Streams streams) {
             super(streams, "mv", true);
@@ -126,7 +124,7 @@ public abstract class CopyCommand extends ControlCommand {
                 Parts parking = Parts.inGivenOrder()) {
             plan(target, parts, parking);
             if (parts.size() == 0 && !output.quiet) {
-                streams.err().println("There is nothing to " + (isMove ? "move" : "copy"));
+                streams.notice("There is nothing to " + (isMove ? "move" : "copy"));
             }
             if (parts.isOneChange() || parking.size() == 0) {
                 return commit.runAll(parts, this);

@@ -129,7 +129,7 @@ public final class NameList {
         if (hasLines && warnings < MAX_WARNINGS && PADDED.matcher(text).find()) {
             String warning = "Warning: line " + number + " of " + list + ", <" + text + ">, has quotes or spaces that"
                     + " count as a part of a name: remove them, or separate the names by NUL if they are meant";
-            streams.err().println(++warnings < MAX_WARNINGS ? warning : warning + ". Further lines are not checked");
+            streams.notice(++warnings < MAX_WARNINGS ? warning : warning + ". Further lines are not checked");
         }
         if (text.indexOf('\uFFFD') >= 0 && !isUtf8()) {
             invalid.accept(text);

@@ -20,8 +20,7 @@ import picocli.CommandLine.Parameters;
             "Registers files that already lie below the node's directory of files, without a copy. Each file is registered by itself.",
             "Registered paths are left alone, so an interrupted command can be run again. Never change the bytes of these files afterwards. "
                     + "Ends with exit code 3 if a file could not be registered."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class RegisterCommand extends ControlCommand {
     @Parameters(
             paramLabel = "PREFIX",

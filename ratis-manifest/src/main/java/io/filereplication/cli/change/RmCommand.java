@@ -26,8 +26,7 @@ import picocli.CommandLine.Parameters;
             "Deletes files from the cluster in one change. They go to the trash of each node, by default for a day: see 'restore' and 'trash empty'.",
             "If they do not all fit there, the command says so, and asks first on a terminal.",
             "A directory or a list of more than 10,000 files needs several changes."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class RmCommand extends ControlCommand {
     private static final Spool.Codec<Name, NameProto> NAMES = new Spool.Codec<>(
             NameProto.parser(),
@@ -155,7 +154,7 @@ public final class RmCommand extends ControlCommand {
     }
 
     private void notRemoved(@Nullable String why) {
-        streams.err().println(why);
+        streams.notice(why);
         code = ExitCode.NOT_FOUND.number();
     }
 
@@ -193,7 +192,7 @@ public final class RmCommand extends ControlCommand {
         if (name.isDirectory() && files.file(name.path()) != null) {
             notRemoved(name.path() + " is a file: leave out the '/'");
         } else if (name.isDirectory() && !force) {
-            streams.err().println(name + " has no files");
+            streams.notice(name + " has no files");
         } else if (!force) {
             notRemoved(RegisteredFiles.notFound(name).getMessage());
         }

@@ -34,8 +34,7 @@ public final class TrashCommand {
             description = {
                 "Deletes the files in the trash of every member for good. Registered files stay.",
                 "Ends with exit code 8 if a member did not respond, is too old, or still has files."
-            },
-            mixinStandardHelpOptions = true)
+            })
     public static final class Empty extends ControlCommand {
         @Parameters(
                 arity = "0..1",
@@ -89,17 +88,15 @@ public final class TrashCommand {
                     .map(EmptiedTrashProto::getMember)
                     .toList();
             if (!incomplete.isEmpty()) {
-                streams.err()
-                        .println("The trash of " + String.join(", ", incomplete)
-                                + " may still have files: see 'status', and run this command again");
+                streams.notice("The trash of " + String.join(", ", incomplete)
+                        + " may still have files: see 'status', and run this command again");
             }
             if (!output.quiet) {
                 if (isRegistered) {
-                    streams.err().println("The registered files of " + name + " stay: 'rm' deletes them");
+                    streams.notice("The registered files of " + name + " stay: 'rm' deletes them");
                 }
-                streams.err()
-                        .println(
-                                "Views and backups keep their copies, as do former members. Paths and attributes stay in the logs");
+                streams.notice(
+                        "Views and backups keep their copies, as do former members. Paths and attributes stay in the logs");
             }
             return code;
         }
@@ -116,7 +113,7 @@ public final class TrashCommand {
                         .put("size_bytes", member.getBytes())
                         .put("remaining_files", member.getRemainingFiles())
                         .put("reason", isComplete(member) ? null : member.getReason());
-                streams.out().println(json);
+                streams.result(json);
                 return;
             }
             List<String> parts = new ArrayList<>();
@@ -130,7 +127,7 @@ public final class TrashCommand {
                 parts.add("not emptied: " + member.getReason());
             }
             if (!output.quiet || !isComplete(member)) {
-                streams.out().println(member.getMember() + ": " + String.join("; ", parts));
+                streams.result(member.getMember() + ": " + String.join("; ", parts));
             }
         }
     }

@@ -16,8 +16,7 @@ import picocli.CommandLine.Option;
         description = {
             "Makes this node look for missing files now, not at the next interval, and pull them.",
             "Ends when no file is missing."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class CatchUpCommand extends ControlCommand {
     @Option(
             names = "--wait",

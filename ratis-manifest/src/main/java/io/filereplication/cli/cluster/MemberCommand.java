@@ -43,10 +43,7 @@ public final class MemberCommand {
         }
     }
 
-    @Command(
-            name = "add",
-            description = "Adds a running node that was started with --join.",
-            mixinStandardHelpOptions = true)
+    @Command(name = "add", description = "Adds a running node that was started with --join.")
     public static final class Add extends Change {
         @Parameters(
                 paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
@@ -81,10 +78,7 @@ public final class MemberCommand {
         }
     }
 
-    @Command(
-            name = "remove",
-            description = "Removes a member, running or not. Do not use its id again.",
-            mixinStandardHelpOptions = true)
+    @Command(name = "remove", description = "Removes a member, running or not. Do not use its id again.")
     public static final class Remove extends Change {
         @Parameters(paramLabel = "ID", description = "The member.")
         private String member = "";
@@ -110,8 +104,7 @@ public final class MemberCommand {
     @Command(
             name = "enable-format",
             description =
-                    "Enables a new log format now, not a day after the last member was upgraded. Then no member can return to the older build.",
-            mixinStandardHelpOptions = true)
+                    "Enables a new log format now, not a day after the last member was upgraded. Then no member can return to the older build.")
     public static final class EnableFormat extends ControlCommand {
         public EnableFormat(Streams streams) {
             super(streams);

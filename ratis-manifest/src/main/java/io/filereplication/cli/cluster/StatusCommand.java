@@ -23,8 +23,7 @@ import picocli.CommandLine.Option;
             "Says if writes go on, and shows the members of the group: address, role, log index applied, lag, readiness, missing files, problems, failures.",
             "LAG is the number of log entries that a member has not applied yet. OLDEST is how long its oldest missing file has been missing.",
             "TRASH is the size of the deleted and replaced files that it can restore, with the age of the oldest."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class StatusCommand extends ControlCommand {
     private static final long PAUSE_MILLIS = 100;
     private static final String CLEAR = "\u001b[H\u001b[J";
@@ -101,7 +100,7 @@ public final class StatusCommand extends ControlCommand {
             return group;
         } catch (CommandFailure e) {
             clear();
-            streams.err().println(e.getMessage());
+            streams.notice(e.getMessage());
             return before;
         }
     }
@@ -114,7 +113,7 @@ public final class StatusCommand extends ControlCommand {
     }
 
     private void show(GroupStatus group) {
-        group.lines(output.json).forEach(streams.out()::println);
+        group.lines(output.json).forEach(streams::result);
         streams.out().flush();
     }
 

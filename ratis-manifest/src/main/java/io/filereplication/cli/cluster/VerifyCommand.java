@@ -28,8 +28,7 @@ import picocli.CommandLine.Parameters;
             "Also counts unregistered files below the storage root and lists up to 10,000 of them, but does not touch them. "
                     + "Names directories that it cannot read, and names that no path can have. "
                     + "Ends with exit code 8 if files stay damaged or missing."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class VerifyCommand extends ControlCommand {
     @Parameters(
             arity = "0..1",

@@ -18,7 +18,7 @@ public interface Progress extends AutoCloseable {
     /** Shows a reply that is a notice or a report of progress. */
     default void show(ReplyProto reply, Streams streams) {
         if (reply.hasNotice()) {
-            streams.err().println(reply.getNotice());
+            streams.notice(reply.getNotice());
         } else {
             show(reply.getProgress());
         }

@@ -20,6 +20,16 @@ public record Streams(InputStream in, PrintStream out, PrintStream err, boolean 
         err = escaping(err);
     }
 
+    /** Prints a line on the standard output. */
+    public void result(Object line) {
+        out.println(line);
+    }
+
+    /** Prints a line on the standard error. */
+    public void notice(@Nullable String line) {
+        err.println(line);
+    }
+
     /** Returns a stream that escapes control characters in printed text, so that no name or argument can control the terminal. */
     public static PrintStream escaping(PrintStream stream) {
         return stream instanceof Escaping ? stream : new Escaping(stream);

@@ -24,8 +24,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Sums up the registered files of a directory and of its subdirectories, by this node's manifest. The total comes last.",
             "Without PATH, also shows this node's trash: on the standard error, or with --json in the total."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class DuCommand extends ControlCommand {
     /** The directories of the last file, innermost first. The files of a directory are adjacent in path order. */
     private final Deque<Sum> open = new ArrayDeque<>();
@@ -89,10 +88,9 @@ public final class DuCommand extends ControlCommand {
         }
         open.forEach(this::print);
         if (trash != null && trash.files() > 0 && !output.json && !output.quiet) {
-            streams.err()
-                    .println("The trash has another " + Amounts.size(trash.bytes()) + " in "
-                            + Amounts.files(trash.files()) + ", the oldest for "
-                            + Amounts.millis(trash.oldestAgeMillis()) + ": 'trash empty' frees it");
+            streams.notice("The trash has another " + Amounts.size(trash.bytes()) + " in "
+                    + Amounts.files(trash.files()) + ", the oldest for "
+                    + Amounts.millis(trash.oldestAgeMillis()) + ": 'trash empty' frees it");
         }
         streams.requireWritten();
         return ExitCode.OK.number();

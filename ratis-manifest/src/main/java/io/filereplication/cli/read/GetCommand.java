@@ -35,8 +35,7 @@ import picocli.CommandLine.Spec;
             "The target appears only when it is complete and its SHA-256 is correct.",
             "With -r, copies the files of a directory as they are at one log index: a/x of the directory a becomes TARGET/x. "
                     + "Files of TARGET that differ are replaced, and other files stay."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class GetCommand extends ControlCommand {
     private static final String STANDARD_OUTPUT = "-";
     private static final Duration TREE_WAIT = Duration.ofSeconds(60);
@@ -187,9 +186,9 @@ public final class GetCommand extends ControlCommand {
                     .put("target", to.toString())
                     .put("size_bytes", content.getSizeBytes())
                     .put("sha256", Sha256.of(content.getSha256().toByteArray()).hex());
-            streams.out().println(json);
+            streams.result(json);
         } else if (!output.quiet) {
-            streams.out().println(wanted + " is in " + to + ": " + Amounts.size(content.getSizeBytes()));
+            streams.result(wanted + " is in " + to + ": " + Amounts.size(content.getSizeBytes()));
         }
     }
 }

@@ -24,8 +24,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Lists the registered files in this node's manifest, in path order: size, time of registration, path.",
             "To read in pages, give --limit, and for the next page also --after with the last path."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class LsCommand extends ControlCommand {
     private static final int PAGE = 1_000;
 
@@ -56,7 +55,7 @@ public final class LsCommand extends ControlCommand {
                     ExitCode.USAGE, "--limit is " + limit + ": give at least 1, or leave it out for all");
         }
         if (prefix.startsWith("/")) {
-            streams.err().println("No path begins with '/': leave it out to list the files below " + prefix);
+            streams.notice("No path begins with '/': leave it out to list the files below " + prefix);
         }
         try (ControlClient client = node.connect()) {
             each(

@@ -26,10 +26,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-@Command(
-        name = "stat",
-        description = "Shows the file that is registered at a path, and which members have it.",
-        mixinStandardHelpOptions = true)
+@Command(name = "stat", description = "Shows the file that is registered at a path, and which members have it.")
 public final class StatCommand extends ControlCommand {
     private static final String IS_DIRECTORY = " is a directory: 'ls' lists its files, and 'du' sums them up";
 
@@ -83,7 +80,7 @@ public final class StatCommand extends ControlCommand {
         if (output.json) {
             List<Json> holders =
                     members.stream().map(member -> json(entry, member)).toList();
-            streams.out().println(Json.of(entry).put("members", holders));
+            streams.result(Json.of(entry).put("members", holders));
             return;
         }
         Table table = new Table()
@@ -95,7 +92,7 @@ public final class StatCommand extends ControlCommand {
                 .row("version", entry.contentLsn().toString());
         entry.attributes().asMap().forEach((key, value) -> table.row("attribute", key + " = " + value));
         members.forEach(member -> table.row("member " + member.getId(), holding(entry, member)));
-        table.lines().forEach(streams.out()::println);
+        table.lines().forEach(streams::result);
     }
 
     private static Json json(FileEntry entry, MemberProto member) {

@@ -124,7 +124,7 @@ final class TreeDownload {
                     progress.show(reply.getProgress());
                 }
             }
-            case NOTICE -> command.streams.err().println(reply.getNotice());
+            case NOTICE -> command.streams.notice(reply.getNotice());
             default -> {}
         }
     }
@@ -229,9 +229,9 @@ final class TreeDownload {
     private void fail(FileEntry entry, String reason) {
         failed++;
         if (command.output.json) {
-            command.streams.out().println(Json.of("path", entry.path().value()).put("reason", reason));
+            command.streams.result(Json.of("path", entry.path().value()).put("reason", reason));
         } else {
-            command.streams.err().println(entry.path() + " is not copied: " + reason);
+            command.streams.notice(entry.path() + " is not copied: " + reason);
         }
     }
 
@@ -245,22 +245,18 @@ final class TreeDownload {
                     .put("unchanged", unchanged)
                     .put("failed", failed)
                     .put("other_files", others);
-            command.streams.out().println(view.addTo(json));
+            command.streams.result(view.addTo(json));
             return;
         }
         if (!command.output.quiet || view.excluded() > 0) {
-            command.streams
-                    .out()
-                    .println(directory + " has " + Amounts.files(files) + view.text() + ": "
-                            + copied
-                            + " copied (" + Amounts.size(copiedBytes) + "), " + unchanged + " unchanged"
-                            + (failed > 0 ? "; " + failed + " failed" : ""));
+            command.streams.result(directory + " has " + Amounts.files(files) + view.text() + ": "
+                    + copied
+                    + " copied (" + Amounts.size(copiedBytes) + "), " + unchanged + " unchanged"
+                    + (failed > 0 ? "; " + failed + " failed" : ""));
         }
         if (others > 0) {
-            command.streams
-                    .err()
-                    .println("Other files that stay in " + directory + ": " + others
-                            + ". For exactly the files of the cluster, choose a new directory");
+            command.streams.notice("Other files that stay in " + directory + ": " + others
+                    + ". For exactly the files of the cluster, choose a new directory");
         }
     }
 }

@@ -27,8 +27,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Makes a directory with the files of one log index, as hard links. Only read these files.",
             "With --follow, DIRECTORY/current always points to the newest such directory."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class ViewCommand extends ControlCommand {
     private static final Duration MAX_DOUBLED = Duration.ofHours(12);
 
@@ -77,7 +76,7 @@ public final class ViewCommand extends ControlCommand {
             return ExitCode.OK.number();
         }
         LinkedViews views = new LinkedViews(target, System::nanoTime);
-        ViewLoop<Map<String, Long>> loop = new ViewLoop<>(views, streams.err()::println);
+        ViewLoop<Map<String, Long>> loop = new ViewLoop<>(views, streams::notice);
         RemoteSource source = new RemoteSource(views.current());
         while (!Thread.currentThread().isInterrupted()) {
             Made<Map<String, Long>> made = loop.pass(source);
@@ -121,7 +120,7 @@ public final class ViewCommand extends ControlCommand {
                     timeout = timeout.multipliedBy(2).plusSeconds(1);
                 }
                 if (!isAway) {
-                    streams.err().println(e.getMessage() + ". " + current + " stays as it is");
+                    streams.notice(e.getMessage() + ". " + current + " stays as it is");
                 }
                 isAway = true;
                 return null;

@@ -52,7 +52,7 @@ public final class NodeCommand implements Callable<Integer> {
         for (NodeSettings next = settings; next != null; next = run(next)) {
             settings = next;
         }
-        streams.out().println(settings.self().getId() + " has stopped");
+        streams.result(settings.self().getId() + " has stopped");
         return ExitCode.OK.number();
     }
 
@@ -70,9 +70,8 @@ public final class NodeCommand implements Callable<Integer> {
             throw new CommandFailure(
                     ExitCode.USAGE, Advice.added(refusal.get().details()).toString());
         }
-        streams.out()
-                .println("The group exists already: " + settings.self().getId() + " joins it"
-                        + (canJoin ? "" : " as " + next.self().getId() + ", because it has lost its log"));
+        streams.result("The group exists already: " + settings.self().getId() + " joins it"
+                + (canJoin ? "" : " as " + next.self().getId() + ", because it has lost its log"));
         return next;
     }
 
@@ -84,12 +83,11 @@ public final class NodeCommand implements Callable<Integer> {
             throws CommandFailure, InterruptedException {
         try (RunningNode node = RunningNode.start(settings)) {
             InetSocketAddress address = node.http();
-            streams.out()
-                    .println(settings.self().getId() + " is up: Raft at "
-                            + settings.self().getAddress() + ", files at "
-                            + settings.self().getDataStreamAddress()
-                            + (address == null ? "" : ", HTTP at " + NetUtil.toSocketAddressString(address))
-                            + ", commands with --dir " + options.directory());
+            streams.result(settings.self().getId() + " is up: Raft at "
+                    + settings.self().getAddress() + ", files at "
+                    + settings.self().getDataStreamAddress()
+                    + (address == null ? "" : ", HTTP at " + NetUtil.toSocketAddressString(address))
+                    + ", commands with --dir " + options.directory());
             streams.out().flush();
             while (!terminated.await(1, TimeUnit.SECONDS)) {
                 Optional<FileReplicationNode.Refusal> refusal = node.refusal();

@@ -88,7 +88,7 @@ public final class RecoverCommand implements Callable<Integer> {
                     + " in Ratis's storage. The directories of the application's groups must stay";
         }
         if (output.json) {
-            streams.out().println(json(id, report));
+            streams.result(json(id, report));
         } else {
             print(id, report, ofOthers);
         }

@@ -97,7 +97,7 @@ public final class SecretCommand {
                 streams.requireWritten();
             } else {
                 write(file, secret);
-                streams.out().println(name + " in " + file);
+                streams.result(name + " in " + file);
             }
             return ExitCode.OK.number();
         }

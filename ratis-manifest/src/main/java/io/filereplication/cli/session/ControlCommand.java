@@ -14,9 +14,11 @@ import java.util.TreeMap;
 import java.util.concurrent.Callable;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 
 /** Base class of the commands that a running node executes. It has the options for the node and the output. */
+@Command(mixinStandardHelpOptions = true)
 public abstract class ControlCommand implements Callable<Integer> {
     public final Streams streams;
 
@@ -35,7 +37,7 @@ public abstract class ControlCommand implements Callable<Integer> {
 
     /** Prints one result: {@code json} for scripts, or {@code sentence} for people. */
     public final void report(Json json, String sentence) {
-        streams.out().println(output.json ? json.toString() : sentence);
+        streams.result(output.json ? json.toString() : sentence);
     }
 
     /** Marks the result of a change if the command cannot be undone completely. */
@@ -57,7 +59,7 @@ public abstract class ControlCommand implements Callable<Integer> {
             DoneProto done = client.run(request, reply -> {
                 switch (reply.getReplyCase()) {
                     case FINDING -> findings.accept(reply.getFinding());
-                    case NOTICE -> streams.err().println(reply.getNotice());
+                    case NOTICE -> streams.notice(reply.getNotice());
                     default -> progress.show(reply.getProgress());
                 }
             });

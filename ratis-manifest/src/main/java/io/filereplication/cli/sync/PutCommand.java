@@ -28,8 +28,7 @@ import picocli.CommandLine.Parameters;
             "When the command ends, a majority of the voters holds the files, and a majority has registered them.",
             "With -r, files that are registered like this already are not copied, and up to 10,000 others are one change. More are put in "
                     + "several changes, with markers such as _SUCCESS last. If the command is interrupted, run it again. See also 'sync'."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class PutCommand extends ControlCommand {
     @Parameters(
             arity = "2..*",
@@ -114,12 +113,11 @@ public final class PutCommand extends ControlCommand {
                     }
                 });
             } else if (unchanged > 0 && !output.quiet) {
-                streams.out()
-                        .println(unchanged + (unchanged == 1 ? " file was" : " files were")
-                                + " registered like this already");
+                streams.result(
+                        unchanged + (unchanged == 1 ? " file was" : " files were") + " registered like this already");
             }
             if (change.isSourceEmpty() && !output.quiet) {
-                streams.err().println("There are no files to put");
+                streams.notice("There are no files to put");
             }
             change.printNotes();
             return code;

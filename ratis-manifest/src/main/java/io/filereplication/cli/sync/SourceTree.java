@@ -305,7 +305,7 @@ public final class SourceTree implements AutoCloseable {
     }
 
     private void name(Path leftOut, String why) {
-        streams.err().println("Left out: " + Paths.printable(leftOut.toString()) + " " + why);
+        streams.notice("Left out: " + Paths.printable(leftOut.toString()) + " " + why);
     }
 
     /** Names a file that this user cannot read. {@link #requireNoneRejected} then fails. */
@@ -315,7 +315,7 @@ public final class SourceTree implements AutoCloseable {
 
     private void reject(String sentence) {
         rejected++;
-        streams.err().println(Paths.printable(sentence));
+        streams.notice(Paths.printable(sentence));
     }
 
     void requireNoneRejected() throws CommandFailure {

@@ -24,8 +24,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Makes the files below a path equal to those of a directory, in one change. Copies only the files that differ.",
             "More than 10,000 differences need several changes: data first, then logs and markers such as _SUCCESS, then deletes."
-        },
-        mixinStandardHelpOptions = true)
+        })
 public final class SyncCommand extends ControlCommand {
     @Parameters(index = "0", paramLabel = "SOURCE", description = "A directory. A '/' at its end changes nothing.")
     private String source = "";

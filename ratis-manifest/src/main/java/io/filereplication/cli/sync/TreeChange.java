@@ -217,10 +217,8 @@ final class TreeChange implements AutoCloseable {
                     Objects.requireNonNull(after.await()));
         } catch (CommandFailure e) {
             // The exit code of this failure would say that nothing was changed.
-            command.streams
-                    .err()
-                    .println(
-                            "The change was made, but the node no longer tells if another writer has changed other files");
+            command.streams.notice(
+                    "The change was made, but the node no longer tells if another writer has changed other files");
             return;
         }
         if (changed != null) {
@@ -369,7 +367,7 @@ final class TreeChange implements AutoCloseable {
                     "because the source has a directory without files there (mount the volume, remove that directory, or add --delete-emptied)");
         }
         if (count(Action.NEW, Action.CHANGED) > 0 && !command.output.quiet && !command.output.json) {
-            command.streams.err().println("Left out: the modes, owners and times of the files");
+            command.streams.notice("Left out: the modes, owners and times of the files");
         }
     }
 
@@ -378,19 +376,18 @@ final class TreeChange implements AutoCloseable {
         if (count == 0) {
             return;
         }
-        command.streams
-                .err()
-                .println((count == 1 ? "1 registered file stays, " : count + " registered files stay, ") + why + ":");
+        command.streams.notice(
+                (count == 1 ? "1 registered file stays, " : count + " registered files stay, ") + why + ":");
         int named = 0;
         Spool.Cursor<Step<LocalFile>> all = steps();
         for (Step<LocalFile> step = all.next(); step != null && named < NAMED_FILES; step = all.next()) {
             if (step.action() == action) {
-                command.streams.err().println("  " + step.path());
+                command.streams.notice("  " + step.path());
                 named++;
             }
         }
         if (count > named) {
-            command.streams.err().println("  and " + (count - named) + " more: 'sync --dry-run --json' lists all");
+            command.streams.notice("  and " + (count - named) + " more: 'sync --dry-run --json' lists all");
         }
     }
 
@@ -404,9 +401,8 @@ final class TreeChange implements AutoCloseable {
             try {
                 cache.save();
             } catch (IOException e) {
-                command.streams
-                        .err()
-                        .println("The next command will read the files again, because the cache cannot be written ("
+                command.streams.notice(
+                        "The next command will read the files again, because the cache cannot be written ("
                                 + Reasons.of(e) + "): name another directory with --cache");
             }
         }
