@@ -50,12 +50,10 @@ record BackupChoice(Backup backup, @Nullable Backup ofOtherCluster) {
             other = newest(covering, backup -> backup.files() > 0);
         }
         if (other != null && !other.equals(newest)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "The newest backup, " + newest.directory() + ", is "
-                            + (newest.files() == 0 ? "empty" : "from the future") + ", and " + other.directory()
-                            + " has "
-                            + StoredBackups.describe(other, now) + ". Nothing was done: name one of them with --from");
+            throw ExitCode.USAGE.because("The newest backup, " + newest.directory() + ", is "
+                    + (newest.files() == 0 ? "empty" : "from the future") + ", and " + other.directory()
+                    + " has "
+                    + StoredBackups.describe(other, now) + ". Nothing was done: name one of them with --from");
         }
         return new BackupChoice(
                 newest,
@@ -75,8 +73,7 @@ record BackupChoice(Backup backup, @Nullable Backup ofOtherCluster) {
     }
 
     private static CommandFailure onlyPrefixes(Path from, Backup newest) {
-        return new CommandFailure(
-                ExitCode.USAGE,
+        return ExitCode.USAGE.because(
                 from + " has only backups of a prefix, such as '" + newest.prefix() + "' in " + newest.directory()
                         + ". Nothing was done: name one of them with --from, or give only paths below its prefix");
     }

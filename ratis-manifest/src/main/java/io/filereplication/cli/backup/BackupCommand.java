@@ -158,7 +158,7 @@ public final class BackupCommand extends ControlCommand {
             mistake = "--prefix is longer than the " + FilePath.MAX_BYTES + " bytes of a path: give a shorter one";
         }
         if (mistake != null) {
-            throw new CommandFailure(ExitCode.USAGE, mistake);
+            throw ExitCode.USAGE.because(mistake);
         }
     }
 
@@ -175,8 +175,8 @@ public final class BackupCommand extends ControlCommand {
 
     private Path write(Path backups) throws CommandFailure, InterruptedException {
         if (Backups.single(backups) != null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, backups + " is a backup itself: name the directory of all backups, or add --check");
+            throw ExitCode.USAGE.because(
+                    backups + " is a backup itself: name the directory of all backups, or add --check");
         }
         String meant = GUESSES.get(directory.toString());
         if (meant != null) {

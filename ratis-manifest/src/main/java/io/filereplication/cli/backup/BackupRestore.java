@@ -233,18 +233,14 @@ final class BackupRestore {
 
     private void requireConsent() throws CommandFailure {
         if (differing > 0 && !options.replace()) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    differing
-                            + " registered files differ from the backup. Nothing was done: add --replace, or name the files"
-                            + " to restore");
+            throw ExitCode.REFUSED.because(differing
+                    + " registered files differ from the backup. Nothing was done: add --replace, or name the files"
+                    + " to restore");
         }
         String doubt = options.delete() && others > 0 && !options.force() ? doubt() : null;
         if (doubt != null) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    "This would delete " + Amounts.files(others) + ", but " + doubt
-                            + ". Nothing was done: name another backup, leave out --delete, or add --force");
+            throw ExitCode.REFUSED.because("This would delete " + Amounts.files(others) + ", but " + doubt
+                    + ". Nothing was done: name another backup, leave out --delete, or add --force");
         }
     }
 

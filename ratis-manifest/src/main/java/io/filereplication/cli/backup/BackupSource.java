@@ -41,7 +41,7 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         this.backup = backup;
         this.paths = paths;
         if (to != null && paths.named().size() > 1) {
-            throw new CommandFailure(ExitCode.USAGE, "--to is the new name of one PATH: restore one after the other");
+            throw ExitCode.USAGE.because("--to is the new name of one PATH: restore one after the other");
         }
         oldStart = to == null || paths.named().isEmpty()
                 ? ""
@@ -96,8 +96,7 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         if (!paths.unmatched().isEmpty()) {
             String path = paths.unmatched().iterator().next();
             boolean isDirectory = paths.lacksSlash(path);
-            throw new CommandFailure(
-                    ExitCode.NOT_FOUND,
+            throw ExitCode.NOT_FOUND.because(
                     "The backup " + backup.directory() + " has no " + (isDirectory ? "file " : "") + path
                             + ". Nothing was done" + (isDirectory ? ": write " + path + "/ for the directory" : ""));
         }

@@ -68,13 +68,11 @@ final class KeptRestore {
         this.now = now;
         this.unrestored = new LinkedHashSet<>(paths.named());
         if (paths.named().size() > Change.MAX_OPERATIONS) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    paths.named().size() + " paths are more than the limit of " + Change.MAX_OPERATIONS
-                            + ": name their directory, with a '/' at its end");
+            throw ExitCode.USAGE.because(paths.named().size() + " paths are more than the limit of "
+                    + Change.MAX_OPERATIONS + ": name their directory, with a '/' at its end");
         }
         if (options.version() != null && (paths.named().size() > 1 || hasDirectory())) {
-            throw new CommandFailure(ExitCode.USAGE, "--from-version is a version of one file: name only that file");
+            throw ExitCode.USAGE.because("--from-version is a version of one file: name only that file");
         }
     }
 
@@ -99,8 +97,7 @@ final class KeptRestore {
 
     private int runOnOlderNode(Commit commit) throws CommandFailure, IOException {
         if (hasDirectory() || options.version() != null || options.since() != null || options.dryRun()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The node has an older build, which restores only deleted files: name each, without options");
         }
         for (String path : paths.named()) {
@@ -175,13 +172,11 @@ final class KeptRestore {
 
     private void requireOneEvent() throws CommandFailure {
         if (options.since() == null && times.getCount() > 1 && times.getMax() - times.getMin() > ONE_EVENT.toMillis()) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    "These " + times.getCount() + " files were deleted or replaced between "
-                            + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMin())) + " and "
-                            + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMax()))
-                            + " ago, and some of that may have been right. Nothing was done: see 'restore --list', and say how far"
-                            + " to go back, for example with --since 30m");
+            throw ExitCode.REFUSED.because("These " + times.getCount() + " files were deleted or replaced between "
+                    + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMin())) + " and "
+                    + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMax()))
+                    + " ago, and some of that may have been right. Nothing was done: see 'restore --list', and say how far"
+                    + " to go back, for example with --since 30m");
         }
     }
 
@@ -202,10 +197,8 @@ final class KeptRestore {
     }
 
     private static CommandFailure registered(FileEntry present, String wayOut) {
-        return new CommandFailure(
-                ExitCode.REFUSED,
-                present.path() + " is registered with version " + present.lsn() + ". Nothing was done: " + wayOut
-                        + ", or leave it out");
+        return ExitCode.REFUSED.because(present.path() + " is registered with version " + present.lsn()
+                + ". Nothing was done: " + wayOut + ", or leave it out");
     }
 
     private void report() throws CommandFailure {

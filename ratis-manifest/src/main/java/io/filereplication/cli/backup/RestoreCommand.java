@@ -139,7 +139,7 @@ public final class RestoreCommand extends ControlCommand {
             mistake = "--force is for --delete: leave it out. --replace replaces registered files";
         }
         if (mistake != null) {
-            throw new CommandFailure(ExitCode.USAGE, mistake);
+            throw ExitCode.USAGE.because(mistake);
         }
     }
 

@@ -63,7 +63,7 @@ final class StoredBackups {
     }
 
     static CommandFailure none(Path directory) {
-        return new CommandFailure(ExitCode.USAGE, "There is no backup in " + directory + ": name another directory");
+        return ExitCode.USAGE.because("There is no backup in " + directory + ": name another directory");
     }
 
     private List<Backup> find() throws CommandFailure, IOException {
@@ -156,8 +156,7 @@ final class StoredBackups {
     int prune(int keep, @Nullable String prefix, @Nullable Path written, boolean isDryRun)
             throws CommandFailure, IOException {
         if (Backups.single(directory) != null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, directory + " is a backup itself: name the directory of all backups");
+            throw ExitCode.USAGE.because(directory + " is a backup itself: name the directory of all backups");
         }
         if (Backups.named(directory, Backups.State.COMPLETE).isEmpty()) {
             throw none(directory);
@@ -179,8 +178,7 @@ final class StoredBackups {
             hasFault = !new Pruning(directory, keep, prefix, checker(progress, 0), report)
                     .run(Instant.now(), written, isDryRun);
         } catch (FileSystemException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
+            throw ExitCode.FAILED.because(
                     "The backups in " + directory + " cannot be pruned: " + Reasons.of(e)
                             + ". Make the directory writable for this user, and run the command again",
                     e);

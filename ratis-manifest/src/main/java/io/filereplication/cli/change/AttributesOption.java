@@ -23,16 +23,14 @@ public final class AttributesOption {
         for (String each : given) {
             int sign = each.indexOf('=');
             if (sign <= 0) {
-                throw new CommandFailure(ExitCode.USAGE, "--attribute is '" + each + "': write KEY=VALUE");
+                throw ExitCode.USAGE.because("--attribute is '" + each + "': write KEY=VALUE");
             }
             String name = each.substring(0, sign);
             String value = each.substring(sign + 1);
             String other = attributes.putIfAbsent(name, value);
             if (other != null && !other.equals(value)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        "--attribute gives '" + name + "' two values, '" + other + "' and '" + value
-                                + "': give each name once");
+                throw ExitCode.USAGE.because("--attribute gives '" + name + "' two values, '" + other + "' and '"
+                        + value + "': give each name once");
             }
         }
         return attributes;
@@ -43,7 +41,7 @@ public final class AttributesOption {
         try {
             return Attributes.of(all());
         } catch (IllegalArgumentException e) {
-            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+            throw ExitCode.USAGE.because(String.valueOf(e.getMessage()), e);
         }
     }
 }

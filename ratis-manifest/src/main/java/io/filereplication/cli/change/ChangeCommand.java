@@ -67,12 +67,11 @@ public final class ChangeCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure, IOException {
         if (puts.isEmpty() && deletes.isEmpty() && putList == null && deleteList == null) {
-            throw new CommandFailure(ExitCode.USAGE, "There is nothing to change: give --put or --rm");
+            throw ExitCode.USAGE.because("There is nothing to change: give --put or --rm");
         }
         Map<String, String> all = attributes.all();
         if (!all.isEmpty() && puts.isEmpty() && putList == null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "--attribute is for files that are put: add --put, or leave it out");
+            throw ExitCode.USAGE.because("--attribute is for files that are put: add --put, or leave it out");
         }
         useInput(putList);
         useInput(deleteList);
@@ -93,8 +92,8 @@ public final class ChangeCommand extends ControlCommand {
             requireNames(each, sign, "--expect");
             String version = each.substring(sign + 1);
             if (version.contains("/")) {
-                throw new CommandFailure(
-                        ExitCode.USAGE, "--expect is '" + each + "', which has no version: add =VERSION or =" + ABSENT);
+                throw ExitCode.USAGE.because(
+                        "--expect is '" + each + "', which has no version: add =VERSION or =" + ABSENT);
             }
             commit.expect(each.substring(0, sign), version.equals(ABSENT) ? "" : version);
         }
@@ -114,8 +113,7 @@ public final class ChangeCommand extends ControlCommand {
     /** Rejects a second use of the standard input, which would be an empty list or replace a file by an empty one. */
     private void useInput(@Nullable String source) throws CommandFailure {
         if (Operation.STANDARD_INPUT.equals(source) && inputs++ > 0) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "The standard input can be read only once: name a file for one '-'");
+            throw ExitCode.USAGE.because("The standard input can be read only once: name a file for one '-'");
         }
     }
 
@@ -135,8 +133,7 @@ public final class ChangeCommand extends ControlCommand {
             }
         }
         if (first != put.lastIndexOf('=')) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "--put is '" + put + "', and no part before a '=' is a file: name the source first");
         }
         return first;
@@ -144,8 +141,7 @@ public final class ChangeCommand extends ControlCommand {
 
     private static void requireNames(String argument, int sign, String option) throws CommandFailure {
         if (sign <= 0 || sign == argument.length() - 1) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, option + " is '" + argument + "': it needs a name on each side of '='");
+            throw ExitCode.USAGE.because(option + " is '" + argument + "': it needs a name on each side of '='");
         }
     }
 }

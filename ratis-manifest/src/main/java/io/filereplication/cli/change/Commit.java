@@ -56,8 +56,7 @@ public final class Commit {
     }
 
     private static CommandFailure tooLarge(String what) {
-        return new CommandFailure(
-                ExitCode.USAGE,
+        return ExitCode.USAGE.because(
                 "One change cannot have " + what + ". Nothing was done: divide it, or use 'sync' or 'put -r'");
     }
 
@@ -69,7 +68,7 @@ public final class Commit {
     /** Returns true if the user has asked for a number of copies. Rejects an impossible number. */
     public boolean hasCopies() throws CommandFailure {
         if (copies != null && copies < 1) {
-            throw new CommandFailure(ExitCode.USAGE, "--copies is " + copies + ": give at least 1");
+            throw ExitCode.USAGE.because("--copies is " + copies + ": give at least 1");
         }
         return copies != null;
     }
@@ -130,10 +129,8 @@ public final class Commit {
 
     /** The failure for a source that another program has changed since this command found it. */
     public static CommandFailure changed(String source, String how) {
-        return new CommandFailure(
-                ExitCode.FAILED,
-                Paths.printable(source) + " has changed meanwhile: " + how
-                        + ". Nothing was registered: try again when no other program writes there");
+        return ExitCode.FAILED.because(Paths.printable(source) + " has changed meanwhile: " + how
+                + ". Nothing was registered: try again when no other program writes there");
     }
 
     /** Makes the changes of {@code parts}, and prints the results. Returns the exit code of the last change that did not do everything, or 0. */

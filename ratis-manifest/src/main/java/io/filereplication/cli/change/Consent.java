@@ -80,7 +80,7 @@ public final class Consent {
             reply.append((char) read);
         }
         if (!List.of("y", "yes").contains(reply.toString().strip().toLowerCase(Locale.ROOT))) {
-            throw new CommandFailure(ExitCode.REFUSED, "Nothing was done: answer 'y', or add --yes");
+            throw ExitCode.REFUSED.because("Nothing was done: answer 'y', or add --yes");
         }
     }
 }

@@ -116,7 +116,7 @@ public abstract class CopyCommand extends ControlCommand {
         for (FilePath source : sources.keySet()) {
             Name above = sourceAbove(source.parent());
             if (above != null) {
-                throw new CommandFailure(ExitCode.USAGE, source + " is a part of " + above + ": name only one of them");
+                throw ExitCode.USAGE.because(source + " is a part of " + above + ": name only one of them");
             }
         }
         Name target = target(paths.get(paths.size() - 1));
@@ -196,13 +196,12 @@ public abstract class CopyCommand extends ControlCommand {
 
     private void addSource(String typed) throws CommandFailure {
         if (RegisteredFiles.isTop(typed)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "'" + typed + "' would mean every file, and no target is outside of that: name a path");
         }
         Name source = Name.of(typed);
         if (source.isDirectory() && !recursive) {
-            throw new CommandFailure(ExitCode.USAGE, RegisteredFiles.needsRecursion(source, command));
+            throw ExitCode.USAGE.because(RegisteredFiles.needsRecursion(source, command));
         }
         sources.put(source.path(), source);
     }
@@ -210,10 +209,8 @@ public abstract class CopyCommand extends ControlCommand {
     /** Returns null for the top directory. */
     private static @Nullable Name target(String typed) throws CommandFailure {
         if (RegisteredFiles.isTop(typed) && !typed.startsWith(".")) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "The target is '" + typed
-                            + "', perhaps because a variable is empty: name a path, or '.' for the top directory");
+            throw ExitCode.USAGE.because("The target is '" + typed
+                    + "', perhaps because a variable is empty: name a path, or '.' for the top directory");
         }
         return RegisteredFiles.isTop(typed) ? null : Name.of(typed);
     }
@@ -234,7 +231,7 @@ public abstract class CopyCommand extends ControlCommand {
         String directory = target == null ? "" : target.prefix();
         FileEntry file = files.file(source.path());
         if (file != null && source.isDirectory()) {
-            throw new CommandFailure(ExitCode.USAGE, source.path() + " is a file: leave out the '/'");
+            throw ExitCode.USAGE.because(source.path() + " is a file: leave out the '/'");
         }
         if (file != null) {
             add(file, isInto || target == null ? Paths.file(directory + source.lastSegment()) : target.path(), steps);
@@ -246,7 +243,7 @@ public abstract class CopyCommand extends ControlCommand {
             throw RegisteredFiles.notFound(source);
         }
         if (!recursive) {
-            throw new CommandFailure(ExitCode.USAGE, RegisteredFiles.needsRecursion(source, command));
+            throw ExitCode.USAGE.because(RegisteredFiles.needsRecursion(source, command));
         }
         int length = source.prefix().length();
         files.below(source.prefix(), entry -> {
@@ -282,10 +279,8 @@ public abstract class CopyCommand extends ControlCommand {
     private void requireOutside(String from, FilePath to) throws CommandFailure {
         Name above = sourceAbove(to);
         if (above != null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    from + " would become " + to + ", which is in the source " + above
-                            + " itself. Nothing was done: go by way of another directory");
+            throw ExitCode.USAGE.because(from + " would become " + to + ", which is in the source " + above
+                    + " itself. Nothing was done: go by way of another directory");
         }
     }
 
@@ -297,16 +292,13 @@ public abstract class CopyCommand extends ControlCommand {
         Step last = null;
         for (Step step = sorted.next(); step != null; step = sorted.next()) {
             if (last != null && last.to().equals(step.to())) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
+                throw ExitCode.USAGE.because(
                         last.from().path() + " and " + step.from().path() + " would both become " + step.to()
                                 + ". Nothing was done: give them different targets");
             }
             if (atTarget != null && !atTarget.path().equals(step.to())) {
-                throw new CommandFailure(
-                        ExitCode.REFUSED,
-                        atTarget.path()
-                                + " is a file, not a directory. Nothing was done: delete it, or name another target");
+                throw ExitCode.REFUSED.because(atTarget.path()
+                        + " is a file, not a directory. Nothing was done: delete it, or name another target");
             }
             add(step, hasFiles ? files.file(step.to()) : atTarget, parts);
             last = step;
@@ -319,10 +311,8 @@ public abstract class CopyCommand extends ControlCommand {
         boolean isEqual =
                 present != null && present.hasContentOf(from) && S3Files.hasAttributes(present, from.attributes());
         if (present != null && !isEqual && !force) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    "Another file is registered as " + step.to()
-                            + ". Nothing was done: replace it with --force, or name another target");
+            throw ExitCode.REFUSED.because("Another file is registered as " + step.to()
+                    + ". Nothing was done: replace it with --force, or name another target");
         }
         if (isMove) {
             parts.add(Operation.move(from, step.to()).expecting(step.to(), present));

@@ -65,8 +65,7 @@ public final class NameList {
     /** Reads the file {@code list}, or the standard input if {@code list} is '-'. Fails at a name that is not valid UTF-8. */
     static void each(String list, Streams streams, Names names) throws CommandFailure, IOException {
         each(list, streams, names, name -> {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The list has the name '" + Paths.printable(name) + "', which is not valid UTF-8: leave it out");
         });
     }
@@ -106,11 +105,10 @@ public final class NameList {
         if (hasLines ? next == '\n' || next == '\r' : next == 0) {
             endName();
         } else if (next == 0) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "The list begins with lines, but later has a NUL character: use one separator");
+            throw ExitCode.USAGE.because(
+                    "The list begins with lines, but later has a NUL character: use one separator");
         } else if (length == MAX_NAME_BYTES) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The list has a name of more than " + MAX_NAME_BYTES + " bytes, which begins with '"
                             + Paths.printable(new String(name, 0, 40, StandardCharsets.UTF_8))
                             + "': separate the names by line breaks or by NUL");
@@ -121,7 +119,7 @@ public final class NameList {
 
     private void endName() throws CommandFailure, IOException {
         if (number > MAX_NAMES) {
-            throw new CommandFailure(ExitCode.USAGE, "The list has more than " + MAX_NAMES + " names: divide it");
+            throw ExitCode.USAGE.because("The list has more than " + MAX_NAMES + " names: divide it");
         }
         String text = new String(name, 0, length, StandardCharsets.UTF_8);
         // Editors of Windows begin a file with a byte order mark.

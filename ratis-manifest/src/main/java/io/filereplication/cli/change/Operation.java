@@ -68,7 +68,7 @@ public record Operation(Kind kind, FilePath path, ChangeProto request, String so
     public static Operation put(String source, String path, Map<String, String> attributes) throws CommandFailure {
         if (!source.equals(STANDARD_INPUT)) {
             if (Files.isDirectory(Path.of(source))) {
-                throw new CommandFailure(ExitCode.USAGE, source + " is a directory: name its files, or use 'put -r'");
+                throw ExitCode.USAGE.because(source + " is a directory: name its files, or use 'put -r'");
             }
             requireFile(Path.of(source));
         }
@@ -92,13 +92,13 @@ public record Operation(Kind kind, FilePath path, ChangeProto request, String so
     /** Checks a source before anything is copied. Does not open it, because a change may have more sources than a process may open. */
     static void requireFile(Path source) throws CommandFailure {
         if (!Files.exists(source)) {
-            throw new CommandFailure(ExitCode.USAGE, "There is no file " + source + ": name another");
+            throw ExitCode.USAGE.because("There is no file " + source + ": name another");
         }
         if (Files.isDirectory(source)) {
-            throw new CommandFailure(ExitCode.USAGE, source + " is a directory: name a file");
+            throw ExitCode.USAGE.because(source + " is a directory: name a file");
         }
         if (!Files.isReadable(source)) {
-            throw new CommandFailure(ExitCode.USAGE, "This user may not read " + source + ": name another file");
+            throw ExitCode.USAGE.because("This user may not read " + source + ": name another file");
         }
     }
 

@@ -38,8 +38,7 @@ public final class RegisterCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure {
         if (prefix.startsWith("/")) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "No path begins with '/': give the part of " + prefix + " below the node's directory of files");
         }
         RegisterProto register = RegisterProto.newBuilder()

@@ -74,8 +74,7 @@ public final class RmCommand extends ControlCommand {
     public Integer call() throws CommandFailure, IOException {
         boolean hasNames = !paths.isEmpty() || list != null;
         if (all ? hasNames || !recursive : !hasNames) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     all
                             ? "--all deletes every file: write 'rm -r --all' without paths, or leave it out"
                             : "There is nothing to delete: give a PATH, or a list with --files-from");
@@ -100,14 +99,13 @@ public final class RmCommand extends ControlCommand {
 
     private Name name(String typed) throws CommandFailure {
         if (RegisteredFiles.isTop(typed)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "'" + typed + "' would mean every file, perhaps because a variable is empty. Nothing was done:"
                             + " name a path, or use 'rm -r --all'");
         }
         Name name = Name.of(typed);
         if (name.isDirectory() && !recursive) {
-            throw new CommandFailure(ExitCode.USAGE, RegisteredFiles.needsRecursion(name, "rm"));
+            throw ExitCode.USAGE.because(RegisteredFiles.needsRecursion(name, "rm"));
         }
         return name;
     }
@@ -115,8 +113,7 @@ public final class RmCommand extends ControlCommand {
     private void removeFiles(Spool.Cursor<Name> names, Parts parts) throws CommandFailure, IOException {
         names.forEach(name -> parts.add(Operation.delete(name.path())));
         if (list == null && !parts.isOneChange()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     parts.size() + " paths do not fit into one change. Nothing was done: give them with --files-from");
         }
         try (Spool<Name> absent = Spool.inOrder(NAMES)) {

@@ -128,7 +128,7 @@ final class Submission implements AutoCloseable {
                 before.requireUnchanged(sent);
             } catch (StorageException e) {
                 // Without the last part of the file, the node drops the change.
-                throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+                throw ExitCode.FAILED.because(String.valueOf(e.getMessage()), e);
             }
         }
         client.upload(ByteString.EMPTY, true);

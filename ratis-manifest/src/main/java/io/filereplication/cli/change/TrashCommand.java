@@ -53,11 +53,9 @@ public final class TrashCommand {
         @Override
         public Integer call() throws CommandFailure, IOException {
             if (path != null && RegisteredFiles.isTop(path)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        "'" + path
-                                + "' would mean the whole trash, perhaps because a variable is empty. Nothing was done:"
-                                + " name a path, or use 'trash empty' without one");
+                throw ExitCode.USAGE.because("'" + path
+                        + "' would mean the whole trash, perhaps because a variable is empty. Nothing was done:"
+                        + " name a path, or use 'trash empty' without one");
             }
             Name name = path == null ? null : Name.of(path);
             consent.ask(

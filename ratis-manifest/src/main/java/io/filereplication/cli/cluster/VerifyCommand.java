@@ -97,11 +97,9 @@ public final class VerifyCommand extends ControlCommand {
             status = new RegisteredFiles(client, streams).status();
         }
         if (status.trash() == null && !status.problems().isEmpty()) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    "--accept is for all files, not only for '" + prefix
-                            + "', and the node's build cannot tell which it"
-                            + " would delete. Nothing was done: leave out the prefix or --accept");
+            throw ExitCode.REFUSED.because("--accept is for all files, not only for '" + prefix
+                    + "', and the node's build cannot tell which it"
+                    + " would delete. Nothing was done: leave out the prefix or --accept");
         }
         return status.trash() != null;
     }

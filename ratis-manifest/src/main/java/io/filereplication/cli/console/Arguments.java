@@ -49,10 +49,8 @@ public final class Arguments {
             }
             // The user may mean U+FFFD itself, for example to remove a file that was registered under such a name.
             if (!Arrays.equals(typed, argument.getBytes(StandardCharsets.UTF_8))) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        "'" + Paths.printable(argument)
-                                + "' is not valid UTF-8: choose another name; 'put - PATH < FILE' takes a file of any name");
+                throw ExitCode.USAGE.because("'" + Paths.printable(argument)
+                        + "' is not valid UTF-8: choose another name; 'put - PATH < FILE' takes a file of any name");
             }
         }
     }
@@ -60,8 +58,7 @@ public final class Arguments {
     /** Checks that Java can write all file names. A node needs this, because members can put files of any name. */
     public static void requireUtf8Locale() throws CommandFailure {
         if (!isUtf8Locale()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "A node needs a UTF-8 locale for the names of its files: run 'export LC_ALL=C.UTF-8' first, or set this"
                             + " variable in the service manager, for example with Environment=LC_ALL=C.UTF-8");
         }
@@ -76,8 +73,7 @@ public final class Arguments {
     }
 
     private static CommandFailure notUtf8Locale(String what) {
-        return new CommandFailure(
-                ExitCode.USAGE,
+        return ExitCode.USAGE.because(
                 what + " cannot be read, because the locale is not UTF-8: run 'export LC_ALL=C.UTF-8' first");
     }
 

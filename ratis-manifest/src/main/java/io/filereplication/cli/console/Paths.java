@@ -16,7 +16,7 @@ public final class Paths {
         try {
             return FilePath.of(path);
         } catch (IllegalArgumentException e) {
-            throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ". Choose another path", e);
+            throw ExitCode.USAGE.because(e.getMessage() + ". Choose another path", e);
         }
     }
 

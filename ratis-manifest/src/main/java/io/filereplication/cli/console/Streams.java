@@ -73,8 +73,7 @@ public record Streams(InputStream in, PrintStream out, PrintStream err, boolean 
     /** Fails if the results could not be written. A {@code PrintStream} does not report this by itself. */
     public void requireWritten() throws CommandFailure {
         if (out.checkError()) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
+            throw ExitCode.FAILED.because(
                     "The results are incomplete, because the standard output was closed or cannot be written: send them elsewhere");
         }
     }

@@ -66,7 +66,7 @@ public final class DuCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure {
         if (depth < 0) {
-            throw new CommandFailure(ExitCode.USAGE, "--depth is " + depth + ": give at least 0");
+            throw ExitCode.USAGE.because("--depth is " + depth + ": give at least 0");
         }
         Name name = RegisteredFiles.isTop(path) ? null : Name.of(path);
         try (ControlClient client = node.connect()) {

@@ -84,7 +84,7 @@ public final class GetCommand extends ControlCommand {
     public Integer call() throws CommandFailure, IOException {
         Name name = recursive && RegisteredFiles.isTop(path) ? null : Name.of(path);
         if (name != null && name.isDirectory() && !recursive) {
-            throw new CommandFailure(ExitCode.USAGE, RegisteredFiles.needsRecursion(name, "get"));
+            throw ExitCode.USAGE.because(RegisteredFiles.needsRecursion(name, "get"));
         }
         try (ControlClient client = node.connect();
                 Progress progress = output.progress(streams)) {
@@ -120,14 +120,14 @@ public final class GetCommand extends ControlCommand {
             throws CommandFailure, IOException {
         if (!recursive) {
             // Scripts know this exit code for every path that has no file.
-            throw new CommandFailure(ExitCode.NOT_FOUND, RegisteredFiles.needsRecursion(path, "get"));
+            throw ExitCode.NOT_FOUND.because(RegisteredFiles.needsRecursion(path, "get"));
         }
         if (name != null && new RegisteredFiles(client, streams).file(name.path()) != null) {
-            throw new CommandFailure(ExitCode.USAGE, name.path() + " is a file: leave out the '/'");
+            throw ExitCode.USAGE.because(name.path() + " is a file: leave out the '/'");
         }
         Path directory = target == null && name != null ? Path.of(name.lastSegment()) : target;
         if (directory == null || directory.toString().isEmpty() || isToStandardOutput()) {
-            throw new CommandFailure(ExitCode.USAGE, "These files need a directory as their TARGET: name one");
+            throw ExitCode.USAGE.because("These files need a directory as their TARGET: name one");
         }
         boolean hasWait = spec != null && spec.commandLine().getParseResult().hasMatchedOption("--wait");
         return new TreeDownload(this, client, progress, name == null ? "" : name.prefix(), directory, force)
@@ -158,7 +158,7 @@ public final class GetCommand extends ControlCommand {
             }
         });
         if (!reception.is(Sha256.of(content.getSha256().toByteArray()), content.getSizeBytes())) {
-            throw new CommandFailure(ExitCode.FAILED, "The bytes of " + wanted + " " + Reception.DAMAGED);
+            throw ExitCode.FAILED.because("The bytes of " + wanted + " " + Reception.DAMAGED);
         }
         return content.build();
     }
@@ -166,11 +166,11 @@ public final class GetCommand extends ControlCommand {
     private ContentProto copy(FilePath wanted, Path to, ControlClient client, Progress progress)
             throws CommandFailure, IOException {
         if (Files.exists(to) && !force) {
-            throw new CommandFailure(ExitCode.USAGE, to + " exists: choose another target, or replace it with --force");
+            throw ExitCode.USAGE.because(to + " exists: choose another target, or replace it with --force");
         }
         Path directory = to.toAbsolutePath().getParent();
         if (directory == null || !Files.isDirectory(directory)) {
-            throw new CommandFailure(ExitCode.USAGE, "There is no directory " + directory + ": make it first");
+            throw ExitCode.USAGE.because("There is no directory " + directory + ": make it first");
         }
         try (TargetFile file = new TargetFile(to)) {
             ContentProto content = receive(wanted, file.out(), client, progress);

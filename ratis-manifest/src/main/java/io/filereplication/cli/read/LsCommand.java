@@ -51,8 +51,7 @@ public final class LsCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure {
         if (limit != null && limit < 1) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "--limit is " + limit + ": give at least 1, or leave it out for all");
+            throw ExitCode.USAGE.because("--limit is " + limit + ": give at least 1, or leave it out for all");
         }
         if (prefix.startsWith("/")) {
             streams.notice("No path begins with '/': leave it out to list the files below " + prefix);

@@ -24,7 +24,7 @@ final class Reception {
         try {
             data.writeTo(out);
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, "The target cannot be written: " + e.getMessage(), e);
+            throw ExitCode.FAILED.because("The target cannot be written: " + e.getMessage(), e);
         }
         digest.update(data.asReadOnlyByteBuffer());
         receivedBytes += data.size();

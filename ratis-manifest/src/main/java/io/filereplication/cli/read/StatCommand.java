@@ -47,7 +47,7 @@ public final class StatCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure {
         if (path.endsWith("/")) {
-            throw new CommandFailure(ExitCode.USAGE, path + IS_DIRECTORY);
+            throw ExitCode.USAGE.because(path + IS_DIRECTORY);
         }
         FilePath wanted = Paths.file(path);
         FileEntry entry;
@@ -56,8 +56,7 @@ public final class StatCommand extends ControlCommand {
             RegisteredFiles files = new RegisteredFiles(client, streams);
             entry = files.file(wanted);
             if (entry == null) {
-                throw new CommandFailure(
-                        ExitCode.NOT_FOUND,
+                throw ExitCode.NOT_FOUND.because(
                         files.hasFilesBelow(wanted)
                                 ? wanted + IS_DIRECTORY
                                 : "No file is registered as " + wanted

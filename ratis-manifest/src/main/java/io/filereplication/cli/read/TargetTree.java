@@ -38,16 +38,14 @@ final class TargetTree {
         boolean exists = Files.exists(absolute, LinkOption.NOFOLLOW_LINKS);
         Path existing = exists ? absolute : absolute.getParent();
         if (existing == null || !Files.isDirectory(existing)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     exists
                             ? directory + " is not a directory: choose another target"
                             : "There is no directory " + existing + ": make it first");
         }
         for (Path above = existing.toRealPath(); above != null; above = above.getParent()) {
             if (isStorageRoot(above)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
+                throw ExitCode.USAGE.because(
                         directory + " is among a node's files, " + above + ": choose a target outside, or use 'cp -r'");
             }
         }

@@ -91,8 +91,7 @@ final class TreeDownload {
         TargetTree.Count found = target().sweep();
         long others = found.files() - copied - unchanged;
         if (others < 0 && found.isComplete()) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
+            throw ExitCode.FAILED.because(
                     target() + " lacks " + -others + " of the files: its disk takes different names for the same,"
                             + " such as upper and lower case, or another program deletes files. Choose another target");
         }
@@ -107,8 +106,7 @@ final class TreeDownload {
             target = target == null ? new TargetTree(directory) : target;
             return target;
         } catch (IOException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED, "The directory " + directory + " cannot be made: " + reason(e), e);
+            throw ExitCode.FAILED.because("The directory " + directory + " cannot be made: " + reason(e), e);
         }
     }
 
@@ -198,7 +196,7 @@ final class TreeDownload {
                 }
             }
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, "The target cannot be written: " + reason(e), e);
+            throw ExitCode.FAILED.because("The target cannot be written: " + reason(e), e);
         }
         for (Arriving each = batch.poll(); each != null; each = batch.poll()) {
             FileEntry entry = each.entry();

@@ -67,8 +67,7 @@ public final class NodeCommand implements Callable<Integer> {
         boolean canJoin = refusal.get().canJoin();
         NodeSettings next = settings.next(canJoin);
         if (next == null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, Advice.added(refusal.get().details()).toString());
+            throw ExitCode.USAGE.because(Advice.added(refusal.get().details()).toString());
         }
         streams.result("The group exists already: " + settings.self().getId() + " joins it"
                 + (canJoin ? "" : " as " + next.self().getId() + ", because it has lost its log"));
@@ -96,7 +95,7 @@ public final class NodeCommand implements Callable<Integer> {
                 }
                 Optional<String> reason = node.needsRestart();
                 if (reason.isPresent()) {
-                    throw new CommandFailure(ExitCode.FAILED, settings.self().getId() + " has ended: " + reason.get());
+                    throw ExitCode.FAILED.because(settings.self().getId() + " has ended: " + reason.get());
                 }
             }
             return Optional.empty();

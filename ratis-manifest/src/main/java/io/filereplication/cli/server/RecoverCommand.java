@@ -98,7 +98,7 @@ public final class RecoverCommand implements Callable<Integer> {
 
     private RecoveryReport recoverEmbedded(String id, Map<String, String> values) throws CommandFailure {
         if (values.containsKey("obstacle")) {
-            throw new CommandFailure(ExitCode.USAGE, values.get("obstacle"));
+            throw ExitCode.USAGE.because(values.get("obstacle"));
         }
         RaftProperties properties = new RaftProperties();
         values.forEach(properties::set);
@@ -129,10 +129,10 @@ public final class RecoverCommand implements Callable<Integer> {
         try {
             return force ? node.recover() : node.previewRecovery();
         } catch (AccessDeniedException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED, "This user may not use " + e.getFile() + ": recover as the user of the node", e);
+            throw ExitCode.FAILED.because(
+                    "This user may not use " + e.getFile() + ": recover as the user of the node", e);
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, Advice.message(e), e);
+            throw ExitCode.FAILED.because(Advice.message(e), e);
         }
     }
 

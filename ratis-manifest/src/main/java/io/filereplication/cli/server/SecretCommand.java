@@ -77,7 +77,7 @@ public final class SecretCommand {
                 ClusterSecrets accepted = ClusterSecrets.of(id, secret);
                 return output(id + ":" + Base64.getEncoder().encodeToString(secret) + "\n", accepted.toString());
             } catch (IllegalArgumentException e) {
-                throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ": choose another --id", e);
+                throw ExitCode.USAGE.because(e.getMessage() + ": choose another --id", e);
             }
         }
 
@@ -112,10 +112,8 @@ public final class SecretCommand {
                             PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
                 }
             } catch (IOException e) {
-                throw new CommandFailure(
-                        ExitCode.FAILED,
-                        "The directory " + directory + " cannot be made: name a file in another directory",
-                        e);
+                throw ExitCode.FAILED.because(
+                        "The directory " + directory + " cannot be made: name a file in another directory", e);
             }
         }
 
@@ -137,11 +135,10 @@ public final class SecretCommand {
                     PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("r--------")))) {
                 Channels.newOutputStream(out).write(line.getBytes(StandardCharsets.US_ASCII));
             } catch (FileAlreadyExistsException e) {
-                throw new CommandFailure(
-                        ExitCode.USAGE, file + " exists, and a lost secret would lock nodes out: name a new file", e);
+                throw ExitCode.USAGE.because(
+                        file + " exists, and a lost secret would lock nodes out: name a new file", e);
             } catch (IOException e) {
-                throw new CommandFailure(
-                        ExitCode.FAILED, "The secret cannot be written to " + file + ": " + e.getMessage(), e);
+                throw ExitCode.FAILED.because("The secret cannot be written to " + file + ": " + e.getMessage(), e);
             }
         }
     }

@@ -35,8 +35,7 @@ public final class NodeOption {
         Path settings = directory.path.resolve(NodeProperties.FILE_NAME);
         String configured = NodeKeys.value(NodeProperties.readIfThere(settings), NodeKeys.SOCKET);
         if (configured.isBlank()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, NodeKeys.SOCKET + " is empty: name the control socket with --socket");
+            throw ExitCode.USAGE.because(NodeKeys.SOCKET + " is empty: name the control socket with --socket");
         }
         return ControlClient.connect(SettingText.path(directory.path, NodeKeys.SOCKET, configured), settings);
     }
@@ -49,8 +48,7 @@ public final class NodeOption {
             done = client.runIfKnown(RequestProto.newBuilder().setPlace(place).build(), reply -> {});
         }
         if (done != null && done.getTotalsOrDefault("same", 0) == 0) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The node would write " + target + " to another place, because it does not see the same "
                             + place.getPath()
                             + " as this command. It may run in a container or with PrivateTmp, or lack the permission."

@@ -74,8 +74,7 @@ public final class RegisteredFiles {
     }
 
     public static CommandFailure notFound(Name name) {
-        return new CommandFailure(
-                ExitCode.NOT_FOUND,
+        return ExitCode.NOT_FOUND.because(
                 "No file or directory is registered as " + name + ": 'ls' lists the registered files");
     }
 

@@ -161,14 +161,12 @@ public final class Comparison<F> {
 
     private void clear(Step<F> obstacle, Step<F> put) throws CommandFailure, IOException {
         if (obstacle.action != Action.DELETED) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    (obstacle.path.isAbove(put.path)
-                                    ? obstacle.path + " is a file, so " + put.path + " cannot be below it"
-                                    : put.path + " is a directory that contains " + obstacle.path)
-                            + ". Nothing was done: "
-                            + (obstacle.action == Action.STAYS ? "use 'sync --delete', or " : "") + "remove "
-                            + obstacle.path + " first");
+            throw ExitCode.REFUSED.because((obstacle.path.isAbove(put.path)
+                            ? obstacle.path + " is a file, so " + put.path + " cannot be below it"
+                            : put.path + " is a directory that contains " + obstacle.path)
+                    + ". Nothing was done: "
+                    + (obstacle.action == Action.STAYS ? "use 'sync --delete', or " : "") + "remove "
+                    + obstacle.path + " first");
         }
         steps.accept(new Step<>(Action.IN_THE_WAY, put.position, obstacle.path, null, obstacle.entry, null));
     }

@@ -169,7 +169,7 @@ public final class Excludes {
 
         private CommandFailure invalid(String wayOut) {
             String shown = text.length() > 100 ? text.substring(0, 100) + "..." : text;
-            return new CommandFailure(ExitCode.USAGE, "--exclude is '" + Paths.printable(shown) + "': " + wayOut);
+            return ExitCode.USAGE.because("--exclude is '" + Paths.printable(shown) + "': " + wayOut);
         }
     }
 }

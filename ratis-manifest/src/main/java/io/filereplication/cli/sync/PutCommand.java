@@ -75,19 +75,16 @@ public final class PutCommand extends ControlCommand {
         String below = target.equals("/") ? "" : target;
         if (recursive || list != null) {
             if (sources.size() > 1 || !isDirectory) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        (recursive ? "-r" : "--files-from")
-                                + " needs one directory and a path in the cluster that ends with '/', such as 'out sales/'");
+                throw ExitCode.USAGE.because((recursive ? "-r" : "--files-from")
+                        + " needs one directory and a path in the cluster that ends with '/', such as 'out sales/'");
             }
             return putTree(sources.get(0), target);
         }
         if (options.isAnyGiven()) {
-            throw new CommandFailure(ExitCode.USAGE, "--exclude, -L and --cache are for a directory: add -r");
+            throw ExitCode.USAGE.because("--exclude, -L and --cache are for a directory: add -r");
         }
         if (sources.size() > 1 && !isDirectory) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     sources.size() + " files cannot all become " + target + ": end it with '/' to put them below it");
         }
         Map<String, String> all = attributes.all();

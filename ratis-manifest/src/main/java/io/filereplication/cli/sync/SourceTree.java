@@ -99,11 +99,10 @@ public final class SourceTree implements AutoCloseable {
     public SourceTree(Path directory, String below, Excludes excludes, Streams streams) throws CommandFailure {
         if (directory.toString().isEmpty()) {
             // A script with an unset variable must not sync its working directory.
-            throw new CommandFailure(ExitCode.USAGE, "The source is empty: write '.' for the working directory");
+            throw ExitCode.USAGE.because("The source is empty: write '.' for the working directory");
         }
         if (!Files.isDirectory(directory)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     directory + (Files.exists(directory) ? " is not a directory" : " does not exist")
                             + ": name the directory that contains the files");
         }
@@ -114,11 +113,10 @@ public final class SourceTree implements AutoCloseable {
             this.root = directory.toRealPath();
             this.rootStamp = Stamp.of(root);
         } catch (IOException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "This user cannot read " + directory + ": name another directory", e);
+            throw ExitCode.USAGE.because("This user cannot read " + directory + ": name another directory", e);
         }
         if (!isDecoded(root, root.toString())) {
-            throw new CommandFailure(ExitCode.USAGE, undecoded(root.toString()) + ": rename the directory");
+            throw ExitCode.USAGE.because(undecoded(root.toString()) + ": rename the directory");
         }
         this.directory = directory;
         this.below = below;
@@ -170,8 +168,7 @@ public final class SourceTree implements AutoCloseable {
     private void visit(Path file, String name, Deque<Stamp> above, Progress progress)
             throws CommandFailure, IOException {
         if (++visited > NameList.MAX_NAMES) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     directory + " has more than " + NameList.MAX_NAMES + " files. Nothing was done: take it in parts");
         }
         if (visited % 1_000 == 0) {
@@ -230,8 +227,7 @@ public final class SourceTree implements AutoCloseable {
         visited++;
         Path file = base.resolve(listed).normalize();
         if (!file.startsWith(base)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The list has " + Paths.printable(listed) + ", which is not below " + directory + ": leave it out");
         }
         String name = base.relativize(file).toString();
@@ -242,17 +238,14 @@ public final class SourceTree implements AutoCloseable {
         try {
             stamp = Stamp.of(file);
         } catch (IOException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "There is no file " + Paths.printable(file.toString()) + ". Names in the list begin below "
                             + directory,
                     e);
         }
         if (stamp.isDirectory()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "The list has the directory " + Paths.printable(listed)
-                            + ": list only files, as 'find . -type f' does");
+            throw ExitCode.USAGE.because("The list has the directory " + Paths.printable(listed)
+                    + ": list only files, as 'find . -type f' does");
         }
         add(file, name, stamp);
     }
@@ -320,11 +313,9 @@ public final class SourceTree implements AutoCloseable {
 
     void requireNoneRejected() throws CommandFailure {
         if (rejected > 0) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    (rejected == 1 ? "The name above" : "The " + rejected + " names above")
-                            + " cannot be put. Nothing was done: rename such files, make them readable, or leave them"
-                            + " out with --exclude");
+            throw ExitCode.USAGE.because((rejected == 1 ? "The name above" : "The " + rejected + " names above")
+                    + " cannot be put. Nothing was done: rename such files, make them readable, or leave them"
+                    + " out with --exclude");
         }
     }
 

@@ -71,17 +71,15 @@ public final class SyncCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure, IOException, InterruptedException {
         if (deletesEmptied && !deletes) {
-            throw new CommandFailure(ExitCode.USAGE, "--delete-emptied is for --delete: add that, or leave it out");
+            throw ExitCode.USAGE.because("--delete-emptied is for --delete: add that, or leave it out");
         }
         if (deletes && target.equals("/")) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The target is '/', perhaps because a variable is empty, so --delete would apply to every file."
                             + " Nothing was done: name a path, or '.' for the top directory");
         }
         if (deletes && Path.of(source).normalize().equals(Path.of("/"))) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The source is '" + source + "', perhaps because a variable is empty, so --delete would replace "
                             + Paths.printable(target)
                             + " by all files of this machine. Nothing was done: name a directory,"
@@ -89,23 +87,19 @@ public final class SyncCommand extends ControlCommand {
         }
         target = target.equals(".") || target.equals("./") ? "/" : target;
         if (!target.endsWith("/")) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "'" + Paths.printable(target) + "' is no directory in the cluster: end it with '/', as in 'sync out"
-                            + " sales/'");
+            throw ExitCode.USAGE.because("'" + Paths.printable(target)
+                    + "' is no directory in the cluster: end it with '/', as in 'sync out" + " sales/'");
         }
         Rules rules = new Rules(
                 attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
         try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
             if (!change.compare(null)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
+                throw ExitCode.USAGE.because(
                         "The node's build is too old for 'sync'. Nothing was done: upgrade the node, or use 'put -r'");
             }
             long deleted = change.count(Action.DELETED, Action.UNSEEN);
             if (change.isSourceEmpty() && deleted > 0 && !isForced) {
-                throw new CommandFailure(
-                        ExitCode.REFUSED,
+                throw ExitCode.REFUSED.because(
                         source + " has no files to put, so --delete would leave nothing of the " + deleted + " below "
                                 + target + ". Nothing was done: check that the source is complete and mounted, or add"
                                 + " --force");

@@ -222,10 +222,8 @@ final class TreeChange implements AutoCloseable {
             return;
         }
         if (changed != null) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    "The change was made, but another writer has changed " + changed
-                            + " meanwhile, so the files differ from the source: run the command again, and only one at a time");
+            throw ExitCode.FAILED.because("The change was made, but another writer has changed " + changed
+                    + " meanwhile, so the files differ from the source: run the command again, and only one at a time");
         }
     }
 
@@ -305,7 +303,7 @@ final class TreeChange implements AutoCloseable {
         try {
             return S3Files.keep(equal, rules.attributes());
         } catch (IllegalArgumentException e) {
-            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+            throw ExitCode.USAGE.because(String.valueOf(e.getMessage()), e);
         }
     }
 

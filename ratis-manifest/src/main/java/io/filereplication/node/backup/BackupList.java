@@ -221,8 +221,7 @@ public final class BackupList implements AutoCloseable {
     }
 
     private CommandFailure damaged(String reason, @Nullable Exception cause) {
-        return new CommandFailure(
-                ExitCode.FAILED,
+        return ExitCode.FAILED.because(
                 "The list " + directory.resolve(FILE) + " is damaged, because " + reason
                         + ": use another backup, or put the files with 'put -r'",
                 cause);
@@ -236,8 +235,8 @@ public final class BackupList implements AutoCloseable {
     private Backup head(JsonObject json) throws CommandFailure {
         long format = number(json, "format", FORMAT);
         if (format > FORMAT_WITH_PREFIX) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "A newer build has written " + directory + ": use the command line of that build");
+            throw ExitCode.USAGE.because(
+                    "A newer build has written " + directory + ": use the command line of that build");
         }
         long files = field(json, "files").getAsLong();
         if (files < 0 || files > MAX_FILES) {

@@ -63,10 +63,8 @@ final class BackupLock implements AutoCloseable {
     }
 
     private static CommandFailure busy(Path backups) {
-        return new CommandFailure(
-                ExitCode.FAILED,
-                "Another backup is being written to " + backups
-                        + ", or old ones are being pruned: wait until it has ended");
+        return ExitCode.FAILED.because("Another backup is being written to " + backups
+                + ", or old ones are being pruned: wait until it has ended");
     }
 
     @Override

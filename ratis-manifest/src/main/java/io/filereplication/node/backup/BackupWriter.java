@@ -125,8 +125,7 @@ public final class BackupWriter {
         Files.createDirectories(backups);
         try (BackupLock lock = BackupLock.acquire(backups)) {
             if (Files.exists(target)) {
-                throw new CommandFailure(
-                        ExitCode.FAILED, "There is a backup " + target + " already: run the command again");
+                throw ExitCode.FAILED.because("There is a backup " + target + " already: run the command again");
             }
             View linked = linkAll();
             if (linked == null) {
@@ -139,7 +138,7 @@ public final class BackupWriter {
                 Trees.delete(unfinished);
             }
         } catch (FileAlreadyExistsException e) {
-            throw new CommandFailure(ExitCode.FAILED, "No backup was made. " + Trees.twin(e.getFile()), e);
+            throw ExitCode.FAILED.because("No backup was made. " + Trees.twin(e.getFile()), e);
         }
     }
 
@@ -334,8 +333,7 @@ public final class BackupWriter {
         if (!tryCopy(entry)) {
             repair(entry);
             if (!tryCopy(entry)) {
-                throw new CommandFailure(
-                        ExitCode.NOT_WELL,
+                throw ExitCode.NOT_WELL.because(
                         entry.path() + " is damaged on this node, and no backup was made: run 'verify' first");
             }
         }

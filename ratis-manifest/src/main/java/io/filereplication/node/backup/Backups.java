@@ -99,8 +99,7 @@ public final class Backups {
             return List.of();
         }
         if (found.size() > MAX_BACKUPS) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     backups + " has more than the limit of " + MAX_BACKUPS + " backups: move the old ones away");
         }
         return found;
@@ -125,10 +124,8 @@ public final class Backups {
         Path name = directory.toAbsolutePath().normalize();
         for (State state : List.of(State.UNFINISHED, State.DELETING)) {
             if (name.toString().endsWith(state.suffix)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        directory + " is a backup that was " + (state == State.UNFINISHED ? "interrupted" : "pruned")
-                                + ": name another one, or its parent");
+                throw ExitCode.USAGE.because(directory + " is a backup that was "
+                        + (state == State.UNFINISHED ? "interrupted" : "pruned") + ": name another one, or its parent");
             }
         }
         return BackupList.isIn(directory) ? read(directory) : null;
@@ -138,17 +135,15 @@ public final class Backups {
         try (BackupList list = BackupList.open(directory)) {
             return list.backup();
         } catch (AccessDeniedException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED, "This user may not read " + directory + ": run the command as the node's user", e);
+            throw ExitCode.FAILED.because(
+                    "This user may not read " + directory + ": run the command as the node's user", e);
         } catch (NoSuchFileException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
+            throw ExitCode.FAILED.because(
                     directory + " has no list " + BackupList.FILE
                             + ": copy backups with their hidden files, or use another backup",
                     e);
         } catch (IOException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED, "The list of " + directory + " cannot be read: " + Reasons.of(e), e);
+            throw ExitCode.FAILED.because("The list of " + directory + " cannot be read: " + Reasons.of(e), e);
         }
     }
 }

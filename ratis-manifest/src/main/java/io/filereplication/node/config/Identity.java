@@ -98,7 +98,7 @@ final class Identity {
         } catch (NoSuchFileException e) {
             return null;
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, "This node's id cannot be read: " + Reasons.of(e), e);
+            throw ExitCode.FAILED.because("This node's id cannot be read: " + Reasons.of(e), e);
         }
     }
 
@@ -124,7 +124,7 @@ final class Identity {
                     out -> out.write(id.toString().getBytes(StandardCharsets.UTF_8)));
             return id.toString();
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, "This node's new id cannot be written: " + Reasons.of(e), e);
+            throw ExitCode.FAILED.because("This node's new id cannot be written: " + Reasons.of(e), e);
         }
     }
 

@@ -57,10 +57,8 @@ public final class NodeProperties {
         try (InputStream in = Files.newInputStream(file)) {
             byte[] bytes = in.readNBytes(MAX_BYTES + 1);
             if (bytes.length > MAX_BYTES) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        "The settings file " + file
-                                + " has more than 1 MiB, which is the limit: shorten it, or name another");
+                throw ExitCode.USAGE.because("The settings file " + file
+                        + " has more than 1 MiB, which is the limit: shorten it, or name another");
             }
             List<String> lines = text(bytes).lines().toList();
             for (int next = 0; next < lines.size(); ) {
@@ -80,13 +78,11 @@ public final class NodeProperties {
             }
             return values;
         } catch (NoSuchFileException e) {
-            throw new CommandFailure(ExitCode.USAGE, "There is no settings file " + file + ": name another", e);
+            throw ExitCode.USAGE.because("There is no settings file " + file + ": name another", e);
         } catch (CharacterCodingException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "The settings file " + file + " is not UTF-8 text: save it as UTF-8", e);
+            throw ExitCode.USAGE.because("The settings file " + file + " is not UTF-8 text: save it as UTF-8", e);
         } catch (IOException | IllegalArgumentException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "The settings file " + file + " cannot be read: " + e.getMessage(), e);
+            throw ExitCode.USAGE.because("The settings file " + file + " cannot be read: " + e.getMessage(), e);
         }
     }
 
@@ -96,7 +92,7 @@ public final class NodeProperties {
         for (String setting : settings) {
             int sign = setting.indexOf('=');
             if (sign < 1) {
-                throw new CommandFailure(ExitCode.USAGE, option + " is '" + setting + "': write KEY=VALUE");
+                throw ExitCode.USAGE.because(option + " is '" + setting + "': write KEY=VALUE");
             }
             add(values, setting.substring(0, sign), setting.substring(sign + 1), option, LOG::warn);
         }

@@ -172,8 +172,7 @@ public record NodeSettings(
         for (Map.Entry<String, String> value : values.entrySet()) {
             String key = value.getKey();
             if (!KnownSettings.has(key)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
+                throw ExitCode.USAGE.because(
                         "There is no setting " + key + ": " + KnownSettings.candidates(key, value.getValue()));
             }
             if (!key.startsWith(PREFIX)) {
@@ -227,8 +226,7 @@ public record NodeSettings(
         return switch (SettingText.plain(text).toLowerCase(Locale.ROOT)) {
             case "", "voter" -> RaftPeerRole.FOLLOWER;
             case "listener" -> RaftPeerRole.LISTENER;
-            default ->
-                throw new CommandFailure(ExitCode.USAGE, NodeKeys.ROLE + " is '" + text + "': write voter or listener");
+            default -> throw ExitCode.USAGE.because(NodeKeys.ROLE + " is '" + text + "': write voter or listener");
         };
     }
 
@@ -240,7 +238,7 @@ public record NodeSettings(
         }
         String message = NodeKeys.JOIN + " is '" + text + "': write true or false";
         if (!Files.exists(started)) {
-            throw new CommandFailure(ExitCode.USAGE, message);
+            throw ExitCode.USAGE.because(message);
         }
         warnings.accept(message);
         return false;
@@ -298,12 +296,10 @@ public record NodeSettings(
         Set<String> names = Identity.names();
         RaftPeer listed = Identity.find(peers, names);
         if (listed == null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "A node needs an id: give --id, or set " + NodeKeys.ID
-                            + " in the settings. Without one, exactly one member in " + NodeKeys.PEERS
-                            + " must have the name of this machine, '" + String.join(", ", names)
-                            + "', as its host or id. The variable HOSTNAME overrides this name");
+            throw ExitCode.USAGE.because("A node needs an id: give --id, or set " + NodeKeys.ID
+                    + " in the settings. Without one, exactly one member in " + NodeKeys.PEERS
+                    + " must have the name of this machine, '" + String.join(", ", names)
+                    + "', as its host or id. The variable HOSTNAME overrides this name");
         }
         PeerText.requireTwoPorts(listed);
         String stored = Identity.stored(log);
@@ -321,10 +317,8 @@ public record NodeSettings(
                 }
             }
         }
-        throw new CommandFailure(
-                ExitCode.USAGE,
-                "The members do not include this node '" + plain + "': add --peer " + plain
-                        + "=HOST:RAFT_PORT:STREAM_PORT");
+        throw ExitCode.USAGE.because("The members do not include this node '" + plain + "': add --peer " + plain
+                + "=HOST:RAFT_PORT:STREAM_PORT");
     }
 
     /** Returns the members of all lines. */
@@ -342,8 +336,7 @@ public record NodeSettings(
             PeerText.requireFew(peers.size());
         }
         if (peers.isEmpty()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "A node needs the group's members: give --peer, or set " + NodeKeys.PEERS + " in the settings");
         }
         return new ArrayList<>(peers.values());
@@ -359,8 +352,8 @@ public record NodeSettings(
             RaftPeer before = peers.put(peer.getId().toString(), peer);
             PeerText.requireFew(peers.size());
             if (before != null && !isAt(before, peer)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE, "Member " + peer.getId() + " is listed twice: give each member its own id");
+                throw ExitCode.USAGE.because(
+                        "Member " + peer.getId() + " is listed twice: give each member its own id");
             }
         }
         return peers;
@@ -382,8 +375,7 @@ public record NodeSettings(
             listen(text, properties, GrpcConfigKeys.Server.PORT_KEY, raftPort.toString());
             listen(text, properties, NettyConfigKeys.DataStream.PORT_KEY, streamPort.toString());
         } else if (raftPort != null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     NodeKeys.LISTEN + " is '" + text + "', with one port: write HOST, or HOST:RAFT_PORT:STREAM_PORT");
         }
     }
@@ -391,8 +383,7 @@ public record NodeSettings(
     private static void listen(String text, RaftProperties properties, String key, String value) throws CommandFailure {
         String other = properties.get(key);
         if (other != null && !other.equals(value)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     NodeKeys.LISTEN + " is '" + text + "', but " + key + " is '" + other + "': set only one of them");
         }
         properties.set(key, value);
@@ -416,18 +407,15 @@ public record NodeSettings(
         Matcher parts = HTTP_FORM.matcher(typed);
         int port = parts.matches() ? Integer.parseInt(parts.group(2)) : -1;
         if (port < 0 || port > PeerText.MAX_PORT) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     key + " is '" + text + "': write HOST:PORT, such as " + example + ", or '" + OFF + "' for none");
         }
         try {
             return new InetSocketAddress(InetAddress.getByName(parts.group(1)), port);
         } catch (UnknownHostException e) {
             // DNS may be unavailable just after a boot, so a restart may help.
-            throw new CommandFailure(
-                    ExitCode.FAILED,
-                    key + " is '" + text + "', and its host is unknown: correct it, or use an IP address",
-                    e);
+            throw ExitCode.FAILED.because(
+                    key + " is '" + text + "', and its host is unknown: correct it, or use an IP address", e);
         }
     }
 
@@ -437,14 +425,12 @@ public record NodeSettings(
             return false;
         }
         if (!SettingText.plain(text).equalsIgnoreCase("secret")) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     NodeKeys.TLS + " is '" + text + "': write secret, or leave it out. For no TLS beyond loopback, set "
                             + FileReplicationConfigKeys.INSECURE_NETWORK_KEY);
         }
         if (hasTlsFiles(values)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     NodeKeys.TLS + " is secret, which needs no files: leave out either this setting, or "
                             + NodeKeys.TLS_KEY + ", " + NodeKeys.TLS_CERTIFICATE + " and " + NodeKeys.TLS_TRUST);
         }
@@ -482,13 +468,12 @@ public record NodeSettings(
             throws CommandFailure {
         String text = NodeKeys.value(values, key);
         if (text.isBlank()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "TLS needs a key, a certificate and trusted certificates, each as a PEM file: also set " + key);
         }
         File file = SettingText.path(home, key, text, warnings).toFile();
         if (!file.canRead() || file.isDirectory()) {
-            throw new CommandFailure(ExitCode.USAGE, key + " is " + file + ", which cannot be read: name another file");
+            throw ExitCode.USAGE.because(key + " is " + file + ", which cannot be read: name another file");
         }
         return file;
     }

@@ -43,19 +43,15 @@ public final class PeerText {
     /** Rejects a list of members that no group can have, before the rest of the list is parsed. */
     static void requireFew(int members) throws CommandFailure {
         if (members > MAX_MEMBERS) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    NodeKeys.PEERS + " lists more than " + MAX_MEMBERS
-                            + " members, which is the limit: list only the members of this group");
+            throw ExitCode.USAGE.because(NodeKeys.PEERS + " lists more than " + MAX_MEMBERS
+                    + " members, which is the limit: list only the members of this group");
         }
     }
 
     private static void requireShort(String text) throws CommandFailure {
         if (text.length() > MAX_CHARS) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "'" + text.substring(0, 40) + "...' has " + text.length() + " characters, and the limit is "
-                            + MAX_CHARS + ": " + FORM);
+            throw ExitCode.USAGE.because("'" + text.substring(0, 40) + "...' has " + text.length()
+                    + " characters, and the limit is " + MAX_CHARS + ": " + FORM);
         }
     }
 
@@ -64,13 +60,12 @@ public final class PeerText {
         requireShort(typed);
         Matcher member = MEMBER.matcher(typed);
         if (!member.matches()) {
-            throw new CommandFailure(ExitCode.USAGE, "'" + typed + "' is not a member: " + FORM);
+            throw ExitCode.USAGE.because("'" + typed + "' is not a member: " + FORM);
         }
         String what = "The member '" + typed + "'";
         Address address = address(what, member.group(2));
         if (address.streamPort() == null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, what + " needs two ports, one for Raft and one for files: " + FORM);
+            throw ExitCode.USAGE.because(what + " needs two ports, one for Raft and one for files: " + FORM);
         }
         return RaftPeer.newBuilder()
                 .setId(id(member.group(1)).value())
@@ -83,17 +78,15 @@ public final class PeerText {
         try {
             return NodeId.of(text.strip());
         } catch (IllegalArgumentException e) {
-            throw new CommandFailure(ExitCode.USAGE, e.getMessage() + ": choose another id", e);
+            throw ExitCode.USAGE.because(e.getMessage() + ": choose another id", e);
         }
     }
 
     /** Rejects a member with one port for Raft and the data stream. Such a member cannot start. */
     public static RaftPeer requireTwoPorts(RaftPeer peer) throws CommandFailure {
         if (peer.getAddress().equals(peer.getDataStreamAddress())) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "Member " + peer.getId() + " has the address " + peer.getAddress()
-                            + " for Raft and for files: give it two different ports");
+            throw ExitCode.USAGE.because("Member " + peer.getId() + " has the address " + peer.getAddress()
+                    + " for Raft and for files: give it two different ports");
         }
         return peer;
     }
@@ -110,18 +103,15 @@ public final class PeerText {
         requireShort(typed);
         Matcher parts = ADDRESS.matcher(typed);
         if (!parts.matches()) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     what
                             + " has no valid address: write HOST:RAFT_PORT:STREAM_PORT, such as 127.0.0.1:6001:6002. An IPv6 address needs brackets: [::1]:6001:6002");
         }
         String host = parts.group(1).strip();
         if (!isHost(host)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    what + " has the host '" + host + "', which is not a valid host name"
-                            + (host.contains("_") ? ", because it contains '_'" : "")
-                            + ": give the host another name or alias, or write its IP address");
+            throw ExitCode.USAGE.because(what + " has the host '" + host + "', which is not a valid host name"
+                    + (host.contains("_") ? ", because it contains '_'" : "")
+                    + ": give the host another name or alias, or write its IP address");
         }
         return new Address(host, port(what, parts.group(2)), port(what, parts.group(3)));
     }
@@ -141,16 +131,14 @@ public final class PeerText {
         }
         int port = Integer.parseInt(digits);
         if (port > MAX_PORT) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, what + " has the port " + digits + ": choose one from 1 to " + MAX_PORT);
+            throw ExitCode.USAGE.because(what + " has the port " + digits + ": choose one from 1 to " + MAX_PORT);
         }
         return port;
     }
 
     private static int fixed(String what, @Nullable Integer port) throws CommandFailure {
         if (port == null || port == 0) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     what + " has the port 0, which would be another one at each start, so no member could find it: "
                             + "choose one from 1 to " + MAX_PORT);
         }

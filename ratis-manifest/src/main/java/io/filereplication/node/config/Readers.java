@@ -47,8 +47,7 @@ public enum Readers {
         try {
             return valueOf(SettingText.plain(text).toUpperCase(Locale.ROOT));
         } catch (IllegalArgumentException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, NodeKeys.READERS + " is '" + text + "': write owner, group or everyone", e);
+            throw ExitCode.USAGE.because(NodeKeys.READERS + " is '" + text + "': write owner, group or everyone", e);
         }
     }
 

@@ -36,16 +36,13 @@ public record S3Settings(
         Path key = optionalPath(home, values, NodeKeys.S3_TLS_KEY, warnings);
         Path certificate = optionalPath(home, values, NodeKeys.S3_TLS_CERTIFICATE, warnings);
         if ((key == null) != (certificate == null)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "TLS for S3 needs a key and a certificate, each as a PEM file: also set "
-                            + (key == null ? NodeKeys.S3_TLS_KEY : NodeKeys.S3_TLS_CERTIFICATE));
+            throw ExitCode.USAGE.because("TLS for S3 needs a key and a certificate, each as a PEM file: also set "
+                    + (key == null ? NodeKeys.S3_TLS_KEY : NodeKeys.S3_TLS_CERTIFICATE));
         }
         String insecure = NodeKeys.value(values, NodeKeys.S3_INSECURE);
         Boolean isInsecure = insecure.isBlank() ? Boolean.FALSE : SettingText.flag(insecure);
         if (isInsecure == null) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, NodeKeys.S3_INSECURE + " is '" + insecure + "': write true or false");
+            throw ExitCode.USAGE.because(NodeKeys.S3_INSECURE + " is '" + insecure + "': write true or false");
         }
         Path keys = NodeSettings.path(home, values, NodeKeys.S3_KEYS, warnings);
         String domains = NodeKeys.value(values, NodeKeys.S3_DOMAINS);

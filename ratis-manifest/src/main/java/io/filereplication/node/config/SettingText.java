@@ -97,7 +97,7 @@ public final class SettingText {
             return literal;
         }
         if (doubt != null) {
-            throw new CommandFailure(ExitCode.USAGE, key + " is '" + text + "': " + doubt);
+            throw ExitCode.USAGE.because(key + " is '" + text + "': " + doubt);
         }
         return meant;
     }

@@ -1,5 +1,7 @@
 package io.filereplication.node.control;
 
+import org.jspecify.annotations.Nullable;
+
 /** The exit codes of commands. Not for programs. Numbers are never reused. */
 public enum ExitCode {
     OK(0, "done"),
@@ -28,6 +30,15 @@ public enum ExitCode {
     /** The description in the help and in the documents. */
     public String meaning() {
         return meaning;
+    }
+
+    /** Returns a failure with this code. {@code sentence} includes the way out. */
+    public CommandFailure because(String sentence) {
+        return new CommandFailure(this, sentence);
+    }
+
+    public CommandFailure because(String sentence, @Nullable Throwable cause) {
+        return new CommandFailure(this, sentence, cause);
     }
 
     /** Returns the code with this number, or {@link #FAILED} for an unknown one from another build. */
