@@ -49,7 +49,7 @@ final class BrokenPeers {
     private static FetchOutcome badBytes(FetchItem item) {
         FileEntry entry = item.entry();
         try {
-            item.destination().append(ByteBuffer.allocate((int) entry.sizeBytes()));
+            item.append(ByteBuffer.allocate((int) entry.sizeBytes()));
         } catch (StorageException e) {
             return new FetchOutcome.NotStored(e, 0);
         }

@@ -78,7 +78,14 @@ final class WatchedFetcher implements Fetcher {
                 }
             }
         };
-        return new FetchItem(item.entry(), destination, item.hasher(), item.cancelled(), item.stripes(), item.end());
+        return new FetchItem(
+                item.entry(),
+                destination,
+                item.hasher(),
+                item.cancelled(),
+                item.stripes(),
+                item.end(),
+                item.onAppended());
     }
 
     private void remember(NodeId peer, FetchItem item, FetchOutcome outcome) {

@@ -131,7 +131,7 @@ final class FileReception {
             return;
         }
         try {
-            item.destination().append(frame.data().toArray(ByteBuffer[]::new));
+            item.append(frame.data().toArray(ByteBuffer[]::new));
         } catch (StorageException e) {
             outcome = new FetchOutcome.NotStored(e, received());
             return;

@@ -85,13 +85,9 @@ public final class ResumableFile {
         return OptionalLong.of(useful);
     }
 
-    /**
-     * The request for the missing bytes.
-     *
-     * @param onAppended gets the number of bytes of each append, so that metrics show the progress of a long fetch
-     */
+    /** The request for the missing bytes; see {@link FetchItem#onAppended}. */
     public FetchItem item(LongConsumer onAppended, BooleanSupplier cancelled) {
-        return new FetchItem(partial.entry(), new MeteredFile(partial, onAppended), hasher, cancelled);
+        return new FetchItem(partial.entry(), partial, hasher, cancelled, null, partial.entry()::sizeBytes, onAppended);
     }
 
     /** Prepares the next fetch after a failed one. A peer can only continue after a complete chunk that was both written and hashed. */

@@ -69,7 +69,7 @@ final class ResumableFileTest {
         ResumableFile file = with(CONTENT, 0);
         FetchItem first = item(file);
         first.hasher().update(ByteBuffer.wrap(CONTENT, 0, CHUNK));
-        first.destination().append(ByteBuffer.wrap(CONTENT, 0, CHUNK));
+        first.append(ByteBuffer.wrap(CONTENT, 0, CHUNK));
         file.restartUnlessResumable();
         FetchItem second = item(file);
         assertThat(second.offset()).isEqualTo(CHUNK);

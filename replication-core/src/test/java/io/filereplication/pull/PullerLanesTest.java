@@ -64,7 +64,7 @@ class PullerLanesTest {
     private FetchOutcome send(FetchItem item) throws StorageException {
         byte[] content = contents.getOrDefault(item.entry(), new byte[0]);
         item.hasher().update(ByteBuffer.wrap(content));
-        item.destination().append(ByteBuffer.wrap(content));
+        item.append(ByteBuffer.wrap(content));
         return new FetchOutcome.Received(content.length);
     }
 
@@ -157,7 +157,7 @@ class PullerLanesTest {
                 }
                 byte[] content = new byte[(int) item.entry().sizeBytes()];
                 item.hasher().update(ByteBuffer.wrap(content));
-                item.destination().append(ByteBuffer.wrap(content));
+                item.append(ByteBuffer.wrap(content));
                 return new FetchOutcome.Received(content.length);
             });
             List<FileEntry> smallOnes = new ArrayList<>();

@@ -203,7 +203,7 @@ class PullerStatisticsTest {
     }
 
     private static void append(FetchItem item, byte[] bytes) throws StorageException {
-        item.destination().append(ByteBuffer.wrap(bytes));
+        item.append(ByteBuffer.wrap(bytes));
         item.hasher().update(ByteBuffer.wrap(bytes));
     }
 

@@ -102,7 +102,7 @@ final class ScriptedFetcher implements Fetcher {
     }
 
     private static void append(FetchItem item, byte[] bytes) throws StorageException {
-        item.destination().append(ByteBuffer.wrap(bytes));
+        item.append(ByteBuffer.wrap(bytes));
         item.hasher().update(ByteBuffer.wrap(bytes));
     }
 

@@ -112,7 +112,7 @@ final class FakePeers implements Fetcher, SnapshotPeers {
                 liar = null;
                 return failed(FetchException.Kind.CHECKSUM_MISMATCH, received);
             }
-            item.destination().append(chunk.flip().duplicate());
+            item.append(chunk.flip().duplicate());
             item.hasher().update(chunk);
             received += length;
             sentBytes += length;
