@@ -18,18 +18,10 @@ import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 
 /** The operations on buckets, and the listings of their objects. Thread-safe. */
-final class Buckets {
+record Buckets(FileReplication files, Namespace namespace) {
     private static final int MAX_BUCKETS = 10_000;
     private static final Pattern NEW_NAME =
             Pattern.compile("(?!.*(\\.\\.|\\.-|-\\.))(?!(\\d+\\.){3}\\d+$)[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]");
-
-    private final FileReplication files;
-    private final Namespace namespace;
-
-    Buckets(FileReplication files, Namespace namespace) {
-        this.files = files;
-        this.namespace = namespace;
-    }
 
     /** Lists the buckets that {@code key} may read. */
     Reply listBuckets(Request request, AccessKey key) throws S3Exception {

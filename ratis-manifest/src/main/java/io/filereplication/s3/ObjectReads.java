@@ -16,21 +16,11 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /** GetObject and HeadObject, and the source of a copy. Thread-safe. */
-final class ObjectReads {
+record ObjectReads(FileReplication files, Namespace namespace, Workers workers) {
     /** After this time a waiting read looks at the manifest again, because the object may have been deleted. */
     private static final Duration POLL = Duration.ofSeconds(1);
 
     private static final int MAX_POLLS = 300;
-
-    private final FileReplication files;
-    private final Namespace namespace;
-    private final Workers workers;
-
-    ObjectReads(FileReplication files, Namespace namespace, Workers workers) {
-        this.files = files;
-        this.namespace = namespace;
-        this.workers = workers;
-    }
 
     /** Work that needs the bytes of exactly {@code entry}. Throws {@link FileNotLocalException} before it has any effect. */
     @FunctionalInterface

@@ -26,22 +26,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>CopyObject replies before the second file exists, because the hard links of a quorum already make the object durable and readable.
  */
-final class ObjectWrites {
+record ObjectWrites(
+        FileReplication files, Namespace namespace, ObjectReads reads, Workers workers, InstantSource clock) {
     private static final int MAX_DELETED_CHARS = Namespace.MAX_PAGE * ObjectName.MAX_KEY_BYTES;
-
-    private final FileReplication files;
-    private final Namespace namespace;
-    private final ObjectReads reads;
-    private final Workers workers;
-    private final InstantSource clock;
-
-    ObjectWrites(FileReplication files, Namespace namespace, ObjectReads reads, Workers workers, InstantSource clock) {
-        this.files = files;
-        this.namespace = namespace;
-        this.reads = reads;
-        this.workers = workers;
-        this.clock = clock;
-    }
 
     /** Returns the path of a put. Rejects a put that would fail anyway, so that the client need not send its body. */
     FilePath target(Request request) throws S3Exception {

@@ -14,16 +14,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.statemachine.StateMachine;
 
 /** Passes the events of Ratis on to the application's state machine. Also counts installations, and reports the removal of the group. */
-final class ShippedEvents implements StateMachine.EventApi {
-    private final StateMachine own;
-    private final RaftGroupMemberId self;
-    private final Runnable onRemoved;
-
-    ShippedEvents(StateMachine own, RaftGroupMemberId self, Runnable onRemoved) {
-        this.own = own;
-        this.self = self;
-        this.onRemoved = onRemoved;
-    }
+record ShippedEvents(StateMachine own, RaftGroupMemberId self, Runnable onRemoved) implements StateMachine.EventApi {
 
     @Override
     public void notifySnapshotInstalled(InstallSnapshotResult result, long snapshotIndex, RaftPeer peer) {

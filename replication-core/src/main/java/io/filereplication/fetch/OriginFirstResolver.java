@@ -4,8 +4,10 @@ import io.filereplication.FilePath;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.stream.Collectors;
 
 /**
  * Orders the peers for a fetch: the origin first, then the other members in an order that differs by path and node, so
@@ -38,7 +40,7 @@ public final class OriginFirstResolver implements PeerResolver {
                 .filter(candidate -> candidate.condition() != PeerHealth.Condition.RESTING)
                 .sorted(BEST_FIRST)
                 .map(Candidate::peer)
-                .toList();
+                .collect(Collectors.toCollection(ArrayList::new));
     }
 
     private Candidate rank(NodeId peer, NodeId origin, FilePath path) {

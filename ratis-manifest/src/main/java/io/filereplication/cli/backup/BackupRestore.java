@@ -42,15 +42,11 @@ final class BackupRestore {
     private static final int PAGE = 1_000;
     private static final int MAX_NAMED_OTHERS = 20;
 
-    /** The options of the command. */
-    record Options(@Nullable String to, boolean replace, boolean delete, boolean force, boolean dryRun) {}
-
     private final RestoreCommand command;
     private final Streams streams;
     private final BackupChoice choice;
     private final Backup backup;
     private final RestoredPaths paths;
-    private final Options options;
     private final BackupSource source;
     private final BackupCheck check = new BackupCheck(bytes -> {});
     /** Files that are registered like in the backup, and whose bytes the node has not confirmed yet. */
@@ -68,15 +64,13 @@ final class BackupRestore {
 
     private @Nullable FilePath firstBeside;
 
-    BackupRestore(RestoreCommand command, BackupChoice choice, RestoredPaths paths, Options options)
-            throws CommandFailure {
+    BackupRestore(RestoreCommand command, BackupChoice choice, RestoredPaths paths) throws CommandFailure {
         this.command = command;
         this.streams = command.streams;
         this.choice = choice;
         this.backup = choice.backup();
         this.paths = paths;
-        this.options = options;
-        source = new BackupSource(backup, paths, options.to());
+        source = new BackupSource(backup, paths, command.to);
     }
 
     int run(Commit commit) throws CommandFailure, IOException {
@@ -92,14 +86,14 @@ final class BackupRestore {
                 Spool<Operation> puts = Spool.inOrder(Operation.CODEC);
                 Spool<Operation> deletes = Spool.sorted(Operation.CODEC, Comparator.comparing(Operation::path))) {
             // A delete may have to precede a put that comes earlier in path order.
-            compare(options.delete() ? puts::add : parts::add, deletes);
+            compare(command.delete ? puts::add : parts::add, deletes);
             requireConsent();
             if (lost == 0) {
                 warnIfAmbiguous(commit);
                 addAll(deletes, parts);
             }
             addAll(puts, parts);
-            code = options.dryRun() ? Commit.preview(parts, command) : commit.runAll(parts, command);
+            code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
         }
         summarize();
         return lost > 0 ? ExitCode.NOT_FOUND.number() : code;
@@ -108,7 +102,7 @@ final class BackupRestore {
     private void addAll(Spool<Operation> operations, Parts parts) throws CommandFailure, IOException {
         operations.read().forEach(operation -> {
             parts.add(operation);
-            if (options.dryRun() && operation.source().isEmpty()) {
+            if (command.dryRun && operation.source().isEmpty()) {
                 command.printPlan(operation.path(), "deleted");
             }
         });
@@ -138,8 +132,8 @@ final class BackupRestore {
         FileEntry present = step.entry();
         if (add(step, present == null ? "restored" : "replaced", puts) && present != null) {
             differing++;
-            if (!options.dryRun()) {
-                streams.notice(present.path() + (options.replace() ? " is replaced" : " would be replaced")
+            if (!command.dryRun) {
+                streams.notice(present.path() + (command.replace ? " is replaced" : " would be replaced")
                         + ": it was registered at " + present.createdAt() + " with "
                         + Amounts.size(present.sizeBytes()));
             }
@@ -152,14 +146,14 @@ final class BackupRestore {
         FileEntry wanted = Objects.requireNonNull(step.source());
         Path file = backup.directory().resolve(source.inBackup(step.path()));
         // The node hashes each file as well, but only in the change that may already have deletes.
-        Found found = options.delete() || options.dryRun() ? check.check(file, wanted) : BackupCheck.stat(file, wanted);
+        Found found = command.delete || command.dryRun ? check.check(file, wanted) : BackupCheck.stat(file, wanted);
         if (found != Found.INTACT) {
             lost++;
             streams.notice(step.path() + " is " + found + " in the backup, so it is not restored");
             return false;
         }
         restored++;
-        if (options.dryRun()) {
+        if (command.dryRun) {
             command.printPlan(step.path(), action);
         }
         puts.accept(Operation.restore(file, wanted, step.entry()));
@@ -204,13 +198,13 @@ final class BackupRestore {
     private void notInBackup(Step<FileEntry> step, Spool<Operation> deletes) throws IOException {
         FilePath path = step.path();
         others++;
-        if (options.delete()) {
+        if (command.delete) {
             if (Backup.isBeside(backup.prefix(), source.inBackup(path)) && beside++ == 0) {
                 firstBeside = path;
             }
             Operation delete = Operation.delete(path).expecting(path, step.entry());
             deletes.add(step.action() == Action.IN_THE_WAY ? delete.inTheWay() : delete);
-        } else if (options.dryRun() || others <= MAX_NAMED_OTHERS) {
+        } else if (command.dryRun || others <= MAX_NAMED_OTHERS) {
             streams.notice(path + " is not in the backup, and stays");
         }
     }
@@ -226,18 +220,18 @@ final class BackupRestore {
                 + "/, so --delete also deletes "
                 + Amounts.files(beside) + " beside it, such as " + firstBeside + ": name " + prefix
                 + "/ to restore that directory alone");
-        if (!options.dryRun()) {
+        if (!command.dryRun) {
             commit.consent.ask("Go on?", streams);
         }
     }
 
     private void requireConsent() throws CommandFailure {
-        if (differing > 0 && !options.replace()) {
+        if (differing > 0 && !command.replace) {
             throw ExitCode.REFUSED.because(differing
                     + " registered files differ from the backup. Nothing was done: add --replace, or name the files"
                     + " to restore");
         }
-        String doubt = options.delete() && others > 0 && !options.force() ? doubt() : null;
+        String doubt = command.delete && others > 0 && !command.force ? doubt() : null;
         if (doubt != null) {
             throw ExitCode.REFUSED.because("This would delete " + Amounts.files(others) + ", but " + doubt
                     + ". Nothing was done: name another backup, leave out --delete, or add --force");
@@ -262,10 +256,10 @@ final class BackupRestore {
     }
 
     private void summarize() throws CommandFailure {
-        if (others > 0 && (!options.delete() || lost > 0)) {
+        if (others > 0 && (!command.delete || lost > 0)) {
             streams.notice(Amounts.files(others) + " that the backup does not have "
                     + (others == 1 ? "stays" : "stay")
-                    + (options.delete() ? ", because the backup is damaged" : ": --delete deletes such files"));
+                    + (command.delete ? ", because the backup is damaged" : ": --delete deletes such files"));
         }
         if (same > 0 && !canConfirm) {
             streams.notice(
@@ -274,9 +268,9 @@ final class BackupRestore {
         if (!command.output.json && same > 0) {
             streams.result(same + (same == 1 ? " file was" : " files were") + " registered like this already");
         }
-        if (options.dryRun()) {
+        if (command.dryRun) {
             streams.notice("Nothing was done. " + Amounts.files(restored) + " would be restored, and "
-                    + (options.delete() && lost == 0 ? others : 0) + " deleted");
+                    + (command.delete && lost == 0 ? others : 0) + " deleted");
             streams.requireWritten();
         }
     }

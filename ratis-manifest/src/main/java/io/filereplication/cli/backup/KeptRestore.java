@@ -28,29 +28,15 @@ import java.util.List;
 import java.util.LongSummaryStatistics;
 import java.util.Set;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.jspecify.annotations.Nullable;
 
 /** Executes {@code restore PATH}: chooses among the deleted and replaced versions that the node keeps, and registers them again. Used once. */
 final class KeptRestore {
     /** Deletes that are further apart are separate events, such as a compaction and a mistake. Undoing both would show rows twice. */
     private static final Duration ONE_EVENT = Duration.ofMinutes(10);
 
-    /**
-     * The options of the command.
-     *
-     * @param version the version of the one named file, or null for the last one of each file
-     * @param since only files that have lost their path in this time, or null
-     */
-    record Options(
-            boolean replace,
-            @Nullable String version,
-            @Nullable Duration since,
-            boolean dryRun) {}
-
     private final RestoreCommand command;
     private final Streams streams;
     private final RestoredPaths paths;
-    private final Options options;
     private final Instant now;
     /** Paths whose last version this node still shows, so that it is not among the kept ones. */
     private final Set<FilePath> outdated = new HashSet<>();
@@ -60,18 +46,17 @@ final class KeptRestore {
     private final Set<String> unrestored;
     private long replacedStay;
 
-    KeptRestore(RestoreCommand command, RestoredPaths paths, Options options, Instant now) throws CommandFailure {
+    KeptRestore(RestoreCommand command, RestoredPaths paths, Instant now) throws CommandFailure {
         this.command = command;
         this.streams = command.streams;
         this.paths = paths;
-        this.options = options;
         this.now = now;
         this.unrestored = new LinkedHashSet<>(paths.named());
         if (paths.named().size() > Change.MAX_OPERATIONS) {
             throw ExitCode.USAGE.because(paths.named().size() + " paths are more than the limit of "
                     + Change.MAX_OPERATIONS + ": name their directory, with a '/' at its end");
         }
-        if (options.version() != null && (paths.named().size() > 1 || hasDirectory())) {
+        if (command.version != null && (paths.named().size() > 1 || hasDirectory())) {
             throw ExitCode.USAGE.because("--from-version is a version of one file: name only that file");
         }
     }
@@ -87,7 +72,7 @@ final class KeptRestore {
             }
             requireOneEvent();
             requireUnregistered();
-            int code = options.dryRun() ? Commit.preview(parts, command) : commit.runAll(parts, command);
+            int code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
             report();
             return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
         } catch (UncheckedIOException e) {
@@ -96,12 +81,12 @@ final class KeptRestore {
     }
 
     private int runOnOlderNode(Commit commit) throws CommandFailure, IOException {
-        if (hasDirectory() || options.version() != null || options.since() != null || options.dryRun()) {
+        if (hasDirectory() || command.version != null || command.since != null || command.dryRun) {
             throw ExitCode.USAGE.because(
                     "The node has an older build, which restores only deleted files: name each, without options");
         }
         for (String path : paths.named()) {
-            commit.add(Operation.restoreDeleted(Paths.file(path), options.replace()));
+            commit.add(Operation.restoreDeleted(Paths.file(path), command.replace));
         }
         return commit.run(command);
     }
@@ -140,7 +125,7 @@ final class KeptRestore {
         }
         boolean isNamed = paths.named().contains(path.value());
         FileEntry present = chosen.present();
-        if (present != null && !options.replace()) {
+        if (present != null && !command.replace) {
             if (isNamed) {
                 throw registered(present, "add --replace");
             }
@@ -154,7 +139,7 @@ final class KeptRestore {
             unrestored.remove(above.value() + "/");
         }
         unrestored.remove(path.value());
-        if (options.dryRun()) {
+        if (command.dryRun) {
             command.printPlan(path, present == null ? "restored" : "replaced");
         }
         try {
@@ -165,13 +150,13 @@ final class KeptRestore {
     }
 
     private boolean isWanted(KeptVersions.Version version) {
-        return (options.version() == null
-                        || version.entry().contentLsn().toString().equals(options.version()))
-                && (options.since() == null || !version.at().isBefore(now.minus(options.since())));
+        return (command.version == null
+                        || version.entry().contentLsn().toString().equals(command.version))
+                && (command.since == null || !version.at().isBefore(now.minus(command.since)));
     }
 
     private void requireOneEvent() throws CommandFailure {
-        if (options.since() == null && times.getCount() > 1 && times.getMax() - times.getMin() > ONE_EVENT.toMillis()) {
+        if (command.since == null && times.getCount() > 1 && times.getMax() - times.getMin() > ONE_EVENT.toMillis()) {
             throw ExitCode.REFUSED.because("These " + times.getCount() + " files were deleted or replaced between "
                     + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMin())) + " and "
                     + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMax()))
@@ -182,7 +167,7 @@ final class KeptRestore {
 
     private void requireUnregistered() throws CommandFailure {
         for (String path : unrestored) {
-            if (RestoredPaths.isDirectory(path) || options.version() != null || outdated.contains(Paths.file(path))) {
+            if (RestoredPaths.isDirectory(path) || command.version != null || outdated.contains(Paths.file(path))) {
                 continue;
             }
             try (ControlClient client = command.node.connect()) {
@@ -214,8 +199,8 @@ final class KeptRestore {
                     + ": --replace takes that version");
         }
         for (String path : unrestored) {
-            if (options.version() != null) {
-                streams.notice("This node keeps no version " + options.version() + " of " + path
+            if (command.version != null) {
+                streams.notice("This node keeps no version " + command.version + " of " + path
                         + ": 'restore --list' shows the versions that it keeps");
             } else if (paths.lacksSlash(path)) {
                 streams.notice(path + " was a directory: write " + path + "/ to restore its files");

@@ -54,19 +54,21 @@ public final class RestoreCommand extends ControlCommand {
             names = "--replace",
             description =
                     "Replaces registered files: by the version before the present one, or with --from by that of the backup.")
-    private boolean replace;
+    boolean replace;
 
     @Option(
             names = "--from-version",
             paramLabel = "VERSION",
             description = "Takes this version of the file, as --list shows it.")
-    private @Nullable String version;
+    @Nullable
+    String version;
 
     @Option(
             names = "--since",
             paramLabel = "DURATION",
             description = "Only files that were deleted or replaced in this time, such as 30m.")
-    private @Nullable Duration since;
+    @Nullable
+    Duration since;
 
     @Option(
             names = "--from",
@@ -79,21 +81,22 @@ public final class RestoreCommand extends ControlCommand {
             names = "--to",
             paramLabel = "PATH",
             description = "With --from: restores the one named PATH under this name, or all files into this directory.")
-    private @Nullable String to;
+    @Nullable
+    String to;
 
     @Option(
             names = "--delete",
             description =
                     "With --from: deletes the files that the backup does not have, only below the named PATHs and its prefix.")
-    private boolean delete;
+    boolean delete;
 
     @Option(
             names = "--force",
             description = "With --delete: also if the backup is empty, may lack files, or is of another cluster.")
-    private boolean force;
+    boolean force;
 
     @Option(names = "--dry-run", description = "Only names the files that would be restored and deleted.")
-    private boolean dryRun;
+    boolean dryRun;
 
     @Mixin
     private final Commit commit = new Commit();
@@ -111,13 +114,10 @@ public final class RestoreCommand extends ControlCommand {
         boolean unused = commit.hasCopies();
         RestoredPaths chosen = new RestoredPaths(paths);
         if (from == null) {
-            return new KeptRestore(
-                            this, chosen, new KeptRestore.Options(replace, version, since, dryRun), Instant.now())
-                    .run(commit);
+            return new KeptRestore(this, chosen, Instant.now()).run(commit);
         }
         BackupChoice choice = BackupChoice.of(from, chosen.named(), Instant.now());
-        return new BackupRestore(this, choice, chosen, new BackupRestore.Options(to, replace, delete, force, dryRun))
-                .run(commit);
+        return new BackupRestore(this, choice, chosen).run(commit);
     }
 
     private void requireOneTask() throws CommandFailure {

@@ -145,7 +145,7 @@ public abstract class CopyCommand extends ControlCommand {
             throw new CommandFailure(
                     e.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED,
                     e.getMessage() + ". Markers such as _SUCCESS are named " + PARKED
-                            + "_SUCCESS until the same command" + " is run again",
+                            + "_SUCCESS until the same command is run again",
                     e);
         }
     }

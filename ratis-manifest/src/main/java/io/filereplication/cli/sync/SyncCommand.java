@@ -88,7 +88,7 @@ public final class SyncCommand extends ControlCommand {
         target = target.equals(".") || target.equals("./") ? "/" : target;
         if (!target.endsWith("/")) {
             throw ExitCode.USAGE.because("'" + Paths.printable(target)
-                    + "' is no directory in the cluster: end it with '/', as in 'sync out" + " sales/'");
+                    + "' is no directory in the cluster: end it with '/', as in 'sync out sales/'");
         }
         Rules rules = new Rules(
                 attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
