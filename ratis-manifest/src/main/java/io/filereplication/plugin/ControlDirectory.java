@@ -55,7 +55,10 @@ final class ControlDirectory {
         Path file = directory.resolve(DESCRIPTION);
         try {
             DurableFiles.LOCAL.replace(
-                    file, ".new", out -> describe(context, owner).store(out, "For 'fr member recover'. Do not edit."));
+                    file,
+                    ".new",
+                    out -> describe(context, owner)
+                            .store(out, "A recovery of this member reads this file. Do not edit it."));
         } catch (IOException e) {
             context.log().warn(LOG, "cannot write {}: {}", file, Reasons.of(e));
         }

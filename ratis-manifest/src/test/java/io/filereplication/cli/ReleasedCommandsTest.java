@@ -124,7 +124,7 @@ class ReleasedCommandsTest {
                 aTransfer();
                 assertThat(json("rm", "large")).as("the trash is too small").anyMatch(line -> line.has("undoable"));
             }
-            Files.delete(home.resolve("n1/files/a/c.txt"));
+            Files.writeString(home.resolve("n1/files/a/c.txt"), "also damages its second name in kept/");
             json("verify", "--wait", "0");
             await("the node tells why it cannot get the file").atMost(TIMEOUT).untilAsserted(() -> {
                 json("status");

@@ -275,12 +275,14 @@ final class Collector {
      * @return the unneeded files that wait for the end of their round
      */
     List<Kept> collectForSpace() throws StorageException {
-        return collect(() -> {
-            if (abandoned.size() > MAX_ABANDONED) {
-                abandoned.clear();
-            }
-            abandonPuts(file -> abandoned.add(file.name()));
-        });
+        return collect(this::abandonOnce);
+    }
+
+    private void abandonOnce() throws StorageException {
+        if (abandoned.size() > MAX_ABANDONED) {
+            abandoned.clear();
+        }
+        abandonPuts(file -> abandoned.add(file.name()));
     }
 
     void collectNow() throws StorageException {
@@ -370,7 +372,7 @@ final class Collector {
         return idle;
     }
 
-    private void removeAll(List<Kept> free, long round) {
+    private void removeAll(List<Kept> free, long round) throws StorageException {
         List<Kept> lost = new ArrayList<>();
         for (Kept file : free) {
             var unused = isForTrash(file) ? lost.add(file) : remove(file, round, null);
@@ -385,7 +387,7 @@ final class Collector {
         return Objects.requireNonNull(lost.removed()).file();
     }
 
-    private void moveToTrash(List<Kept> lost, long round) {
+    private void moveToTrash(List<Kept> lost, long round) throws StorageException {
         Map<DeletedFile, Kept> files = lost.stream().collect(Collectors.toMap(Collector::deleted, file -> file));
         LongStream intact = lost.stream()
                 .filter(file -> file.stamp() != null && ContentIndex.covers(file.sizeBytes()))
@@ -404,8 +406,19 @@ final class Collector {
         }
     }
 
-    /** Not even a list fits on the disk. The oldest files make room for the list of the others, which the next collection writes. */
-    private void makeRoomForList(List<Kept> lost, long round) {
+    /** Not even a list fits on the disk. Garbage makes room for it, or else the oldest files do. The next collection writes the list. */
+    private void makeRoomForList(List<Kept> lost, long round) throws StorageException {
+        abandonOnce();
+        boolean hasGarbage = false;
+        for (Kept file : unneeded()) {
+            if (!isForTrash(file) && disk.isLastName(file.place())) {
+                hasGarbage |= remove(file, round, null) || file.claims().round() >= round;
+            }
+        }
+        if (hasGarbage) {
+            hurry();
+            return;
+        }
         long needed = Trash.LIST_BYTES_PER_FILE * lost.size();
         needed = trash.free(needed, 0) ? 0 : needed;
         for (Kept file : lost) {

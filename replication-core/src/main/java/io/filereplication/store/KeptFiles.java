@@ -69,12 +69,12 @@ final class KeptFiles {
     }
 
     @FunctionalInterface
-    private interface Step<T extends @Nullable Object> {
+    private interface Step<T> {
         /** {@code file} is null if the name has none. */
         T run(@Nullable Kept file) throws StorageException;
     }
 
-    private <T extends @Nullable Object> T locked(String name, Step<T> step) throws StorageException {
+    private <T> T locked(String name, Step<T> step) throws StorageException {
         Lock lock = lock(name);
         try {
             return step.run(get(name));
@@ -237,8 +237,9 @@ final class KeptFiles {
      */
     @Nullable
     Kept share(String from, String name, FileStamp stamp, FilePath path, Sharing sharing) throws StorageException {
-        return this.<@Nullable Kept>locked(name, file -> {
-            if (isTrusted(file)) {
+        Lock lock = lock(name);
+        try {
+            if (isTrusted(get(name))) {
                 return claim(name, claims -> claims.plusUses(1));
             }
             Seen there = disk.stat(Names.inKept(name));
@@ -250,7 +251,9 @@ final class KeptFiles {
                     name,
                     known -> used(
                             known.withFile(path, stamp, Trust.VERIFIED, true).with(sharing)));
-        });
+        } finally {
+            lock.unlock();
+        }
     }
 
     /**
@@ -295,8 +298,9 @@ final class KeptFiles {
      */
     @Nullable
     Kept adopt(String from, String name, FilePath path, boolean byRename) throws StorageException {
-        return this.<@Nullable Kept>locked(name, file -> {
-            if (file != null) {
+        Lock lock = lock(name);
+        try {
+            if (get(name) != null) {
                 return claim(name, claims -> claims.plusUses(1));
             }
             Seen seen = disk.stat(from);
@@ -308,7 +312,9 @@ final class KeptFiles {
             }
             linkIn(from, name, seen.stamp());
             return update(name, known -> used(known.withFile(path, seen.stamp(), Trust.DOUBTED, true)));
-        });
+        } finally {
+            lock.unlock();
+        }
     }
 
     private static Kept used(Kept file) {
@@ -495,13 +501,10 @@ final class KeptFiles {
     /** Returns the stamp if the disk has the file unchanged. Otherwise marks the file as doubtful. */
     @Nullable
     FileStamp stat(String name) throws StorageException {
-        return this.<@Nullable FileStamp>locked(name, file -> {
-            if (file != null && isIntact(file)) {
-                return file.seen();
-            }
-            doubt(name);
-            return null;
-        });
+        return locked(
+                        name,
+                        file -> file != null && isIntact(file) ? file : update(name, now -> now.with(Trust.DOUBTED)))
+                .stamp();
     }
 
     /** Records the result of a hash, unless an intact copy has replaced the file. {@code before} is the record from before the file was opened. */

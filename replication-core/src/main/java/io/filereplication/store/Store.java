@@ -222,7 +222,16 @@ public final class Store implements LocalFiles {
 
     @Override
     public Presence lookUp(FileEntry entry) throws StorageException {
-        return contents.lookUp(entry);
+        if (!journal.isChanging(entry.path())) {
+            return contents.lookUp(entry);
+        }
+        // The running switch may take the file, although its content is registered again.
+        switching.lock();
+        try {
+            return contents.lookUp(entry);
+        } finally {
+            switching.unlock();
+        }
     }
 
     @Override

@@ -6,11 +6,13 @@ import static io.filereplication.store.StoreFixture.put;
 import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
+import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
@@ -21,6 +23,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -265,6 +268,26 @@ final class ClaimsTest {
         store.deregistered(List.of(FIRST), List.of()); // the log is replayed
 
         assertThat(trash()).isEmpty();
+    }
+
+    @Test
+    void aFileThatIsLosingItsPathIsNotFoundThere() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        fixture.manifest.delete(A, 2);
+        FutureTask<LocalFiles.Presence> found = new FutureTask<>(() -> store.lookUp(FIRST));
+        Thread pull = new Thread(found);
+        disk = disk.kill();
+        store = fixture.start(new CountingDisk(disk) {
+            @Override
+            public void link(String name, String other) throws StorageException {
+                pull.start();
+                await().until(() -> found.isDone() || pull.getState() == Thread.State.WAITING);
+                super.link(name, other);
+            }
+        });
+        store.remove(List.of(A));
+
+        assertThat(found.get(1, TimeUnit.MINUTES)).isEqualTo(LocalFiles.Presence.ABSENT);
     }
 
     @Test

@@ -576,6 +576,18 @@ final class TrashTest {
     }
 
     @Test
+    void withoutSpaceForAListTheGarbageGoesFirst() throws Exception {
+        lose("a", SMALL);
+        FileEntry garbage = hold("failed");
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.contains("/list") && store.isKept(garbage));
+        settle();
+        settle();
+
+        assertThat(listed()).containsExactly("a");
+        assertThat(onDisk()).hasSize(1);
+    }
+
+    @Test
     void emptyingADirectorySparesItsNeighboursAndWaitsForTheRound() throws Exception {
         for (String path : List.of("shop/old", "shop-archive/a", "shop.txt")) {
             lose(path, SMALL);
