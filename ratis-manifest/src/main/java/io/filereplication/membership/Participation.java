@@ -342,7 +342,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
                     host.time().executeSoon(witness::sync);
                 }
             } finally {
-                host.time().executeAfter(!mayWrite() && isStarting() ? START_INTERVAL : INTERVAL, this);
+                // A rollout may take days.
+                boolean isSoon =
+                        !mayWrite() && isStarting() && withoutManifest().isEmpty();
+                host.time().executeAfter(isSoon ? START_INTERVAL : INTERVAL, this);
             }
         }
 

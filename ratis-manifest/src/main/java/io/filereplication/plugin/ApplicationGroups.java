@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
+import io.filereplication.disk.DurableFiles;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -81,7 +82,11 @@ final class ApplicationGroups implements StateMachine.Registry {
         }
         // The group was removed and added again between two polls. Its manifest may be in the former state machine.
         stop(id);
-        Path directory = directoryOf(id);
+        // A group keeps its directory, also if a later start does not name the same group in setGroup.
+        Path further = home.resolve("groups").resolve(id.getUuid().toString());
+        Path ofHome = home.resolve("group-" + id.getUuid());
+        boolean hasHome = !Files.exists(further) && (id.equals(first) || Files.exists(ofHome));
+        Path directory = hasHome ? home : further;
         GroupSettings settings = options.apply(GroupSettings.of(id, directory.resolve("files")));
         if (!settings.group().equals(id)) {
             throw new IllegalArgumentException("configureGroups has returned settings of " + settings.group() + " for "
@@ -97,14 +102,12 @@ final class ApplicationGroups implements StateMachine.Registry {
             throw new IOException(e.getMessage(), e);
         }
         withFiles.add(id);
+        if (hasHome && !Files.exists(ofHome)) {
+            Files.createDirectories(home);
+            DurableFiles.LOCAL.create(ofHome);
+        }
         table.require(id).openControlSocket(directory);
         return own;
-    }
-
-    /** A group keeps its directory, also if a later start does not name the same group in {@code setGroup}. */
-    private Path directoryOf(RaftGroupId id) throws IOException {
-        Path further = home.resolve("groups").resolve(id.getUuid().toString());
-        return !Files.exists(further) && (id.equals(first) || ControlDirectory.isOf(home, id)) ? home : further;
     }
 
     /** Stops the files of each group that the server removes from now on, until the plugin is closed. */

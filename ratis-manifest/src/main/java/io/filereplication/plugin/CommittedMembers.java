@@ -28,7 +28,9 @@ import org.slf4j.LoggerFactory;
  */
 final class CommittedMembers {
     private static final Logger LOG = LoggerFactory.getLogger(CommittedMembers.class);
+    /** A longer election timeout replaces this limit, so that a follower with rare heartbeats sends no requests. */
     private static final long MAX_LEADER_SILENCE_MILLIS = 3_000;
+
     private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(3);
     private static final Duration COMMIT_INTERVAL = Duration.ofMillis(100);
 
@@ -97,7 +99,8 @@ final class CommittedMembers {
                                 .getFollowerInfo()
                                 .getLeaderInfo()
                                 .getLastRpcElapsedTimeMs()
-                        < MAX_LEADER_SILENCE_MILLIS;
+                        < Math.max(
+                                MAX_LEADER_SILENCE_MILLIS, division.properties().minRpcTimeoutMs());
     }
 
     /**

@@ -4,7 +4,6 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
-import java.io.InputStream;
 import java.lang.reflect.InvocationTargetException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,7 +23,6 @@ import org.slf4j.LoggerFactory;
 final class ControlDirectory {
     private static final Logger LOG = LoggerFactory.getLogger(ControlDirectory.class);
     private static final String DESCRIPTION = "control.properties";
-    private static final String OWNER = "application.group";
     /** This class is above the plugin, and is loaded only for a program that uses it. A shading tool relocates the string too. */
     private static final String CONTROL_SERVER = "io.filereplication.node.command.ControlServer";
 
@@ -57,19 +55,17 @@ final class ControlDirectory {
             DurableFiles.LOCAL.replace(
                     file,
                     ".new",
-                    out -> describe(context, owner)
-                            .store(out, "A recovery of this member reads this file. Do not edit it."));
+                    out -> describe(context).store(out, "A recovery of this member reads this file. Do not edit it."));
         } catch (IOException e) {
             context.log().warn(LOG, "cannot write {}: {}", file, Reasons.of(e));
         }
         return Optional.of(server);
     }
 
-    private static Properties describe(GroupContext context, RaftGroupId owner) {
+    private static Properties describe(GroupContext context) {
         GroupSettings settings = context.settings();
         RaftProperties ofServer = context.node().properties();
         Properties description = new Properties();
-        description.setProperty(OWNER, owner.getUuid().toString());
         description.setProperty("node.id", context.self().value());
         description.setProperty("node.group", settings.group().getUuid().toString());
         description.setProperty(
@@ -95,16 +91,5 @@ final class ControlDirectory {
                             + " recover() of FileReplicationNode.Builder with that filter");
         }
         return description;
-    }
-
-    /** Returns true if an earlier start has used the directory for this group of the application. */
-    static boolean isOf(Path directory, RaftGroupId owner) throws IOException {
-        Properties description = new Properties();
-        if (Files.exists(directory.resolve(DESCRIPTION))) {
-            try (InputStream in = Files.newInputStream(directory.resolve(DESCRIPTION))) {
-                description.load(in);
-            }
-        }
-        return owner.getUuid().toString().equals(description.getProperty(OWNER));
     }
 }

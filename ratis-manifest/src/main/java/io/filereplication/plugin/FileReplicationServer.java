@@ -3,7 +3,6 @@ package io.filereplication.plugin;
 import io.filereplication.FileReplication;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.Objects;
@@ -102,7 +101,7 @@ public final class FileReplicationServer implements AutoCloseable {
         private @Nullable RaftGroup group;
         private @Nullable StateMachine stateMachine;
         private StateMachine.@Nullable Registry registry;
-        private @Nullable StartupOption option;
+        private StartupOption option = StartupOption.RECOVER;
         private @Nullable ThreadGroup threadGroup;
         private @Nullable RaftProperties properties;
         private Parameters parameters = new Parameters();
@@ -139,7 +138,10 @@ public final class FileReplicationServer implements AutoCloseable {
             return this;
         }
 
-        /** The option for the application's group. By default, a stored group is recovered, and a new one is formatted. */
+        /**
+         * The option for the application's group. The default is {@code RECOVER}, which also creates the group if the server has one storage
+         * directory. With several, pass {@code FORMAT} at the first start only: a group that is missing may be on a disk that is not mounted.
+         */
         public Builder setOption(StartupOption startup) {
             option = Objects.requireNonNull(startup, "option");
             return this;
@@ -237,12 +239,10 @@ public final class FileReplicationServer implements AutoCloseable {
                     .setParameters(own)
                     .buildForServer();
             ApplicationGroups groups = new ApplicationGroups(plugin, home, first, machines, groupOptions);
-            boolean isStored = first == null
-                    || NodeChecks.raftDirectories(settings, first).stream().anyMatch(Files::exists);
             RaftServer.Builder server = RaftServer.newBuilder()
                     .setServerId(self)
                     .setGroup(group)
-                    .setOption(option != null ? option : isStored ? StartupOption.RECOVER : StartupOption.FORMAT)
+                    .setOption(option)
                     .setThreadGroup(threadGroup)
                     .setProperties(settings)
                     .setParameters(own)

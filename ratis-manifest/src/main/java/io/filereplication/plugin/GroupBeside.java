@@ -18,7 +18,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -55,7 +54,7 @@ import org.slf4j.LoggerFactory;
  * votes while its own log is empty, because it may have lost its disk.
  *
  * <p>A server that first started without peers has joined a running application, whose files may be on former members only. So it begins no
- * bootstrap, and waits until the file group invites it.
+ * bootstrap, and waits until the file group invites it. So does a new server if at least half of its initial voters have left.
  *
  * <p>Thread-safe. One worker polls. Other threads only read or set single fields.
  */
@@ -74,7 +73,7 @@ final class GroupBeside {
     /** In the group's Raft directory: this node has seen a member with committed entries, which may be gone by its next start. */
     private static final String ESTABLISHED = "established";
 
-    /** Beside the group's Raft directory: the server first started without peers. */
+    /** Beside the group's Raft directory: the server may have joined a running application. */
     private static final String JOINED = ".joined";
 
     private final RaftGroupId ofApplication;
@@ -90,6 +89,8 @@ final class GroupBeside {
     private volatile boolean isBootstrapAllowed;
     /** True from the first start of the application's group until its initial peers are known. */
     private volatile boolean isFirstStart;
+    /** The initial voters of the application's group. Empty unless this is its first start. */
+    private volatile List<RaftPeer> firstVoters = List.of();
 
     /** The reply of a voter of the application's group about the file group. */
     sealed interface Reply {
@@ -124,8 +125,7 @@ final class GroupBeside {
         this.id = context.settings().group();
         this.context = context;
         this.time = context.newScheduler("beside", 1);
-        isFirstStart = NodeChecks.raftDirectories(context.node().properties(), ofApplication).stream()
-                .noneMatch(directory -> Files.exists(directory.resolve(CONFIGURATION)));
+        isFirstStart = !hasMembers(ofApplication);
         if (isFirstStart) {
             // Created in advance, because a leader may store its members here before this class sees the initial ones.
             Path marker = joinedMarkers().get(0);
@@ -138,24 +138,29 @@ final class GroupBeside {
         }
     }
 
+    /** Returns true if Ratis has stored a configuration of the group. */
+    private boolean hasMembers(RaftGroupId group) {
+        return NodeChecks.raftDirectories(context.node().properties(), group).stream()
+                .anyMatch(directory -> Files.exists(directory.resolve(CONFIGURATION)));
+    }
+
     private List<Path> joinedMarkers() {
         return NodeChecks.raftDirectories(context.node().properties(), id).stream()
                 .map(directory -> directory.resolveSibling(directory.getFileName() + JOINED))
                 .toList();
     }
 
-    /** Deletes the marker if the application's group has its first start with peers. */
-    private void checkInitialPeers() throws IOException {
-        RaftServer.Division own = isFirstStart ? context.server().division(ofApplication) : null;
+    /** Deletes the marker if the application's group has its first start with peers. Call this before a check can reject that start. */
+    void checkInitialPeers(RaftServer server) {
+        RaftServer.Division own = isFirstStart ? LocalServer.division(server, ofApplication) : null;
         if (own == null) {
             return;
         }
         RaftConfiguration configuration = own.getRaftConf();
-        Collection<RaftPeer> initial =
-                configuration.getLogEntryIndex() < 0 ? configuration.getCurrentPeers() : InitialPeers.of(own);
-        // A listener that waits to be added lists only itself.
-        if (!initial.stream().allMatch(RaftIds::isListener)) {
-            Files.deleteIfExists(joinedMarkers().get(0));
+        firstVoters = (configuration.getLogEntryIndex() < 0 ? configuration.getCurrentPeers() : InitialPeers.of(own))
+                .stream().filter(peer -> !RaftIds.isListener(peer)).toList();
+        if (!firstVoters.isEmpty() && !joinedMarkers().get(0).toFile().delete()) {
+            context.log().warn(LOG, "cannot delete {}", joinedMarkers().get(0));
         }
         isFirstStart = false;
     }
@@ -252,12 +257,18 @@ final class GroupBeside {
 
     /** Adds the group to the server if its members can be decided. Returns the reason to poll again. */
     private Optional<String> step() throws IOException {
-        checkInitialPeers();
         RaftServer server = context.server().started();
         if (server == null || server.getLifeCycleState() != LifeCycle.State.RUNNING) {
             return Optional.of("The Raft server does not run");
         }
-        if (context.division() == null) {
+        checkInitialPeers(server);
+        RaftServer.Division own = context.server().division(ofApplication);
+        // One thread of Ratis starts all groups, and the application's start may read the status of the files.
+        boolean hasStarted = own != null && own.getInfo().getCurrentRole() != null;
+        if (context.division() == null && hasStarted && hasMembers(id)) {
+            // The application's group was added again. The files may need this server even if that group does not.
+            add(server, List.of());
+        } else if (context.division() == null) {
             Decision decision = decide(server.getId());
             if (decision instanceof Decision.Wait wait) {
                 return Optional.of("The files beside " + ofApplication + " wait " + wait.reason());
@@ -287,7 +298,7 @@ final class GroupBeside {
         return Optional.empty();
     }
 
-    private Decision decide(RaftPeerId self) {
+    private Decision decide(RaftPeerId self) throws IOException {
         RaftServer.Division own = context.server().division(ofApplication);
         if (own == null) {
             return new Decision.Wait("until the server has that group: give its id to addGroupBeside");
@@ -311,6 +322,11 @@ final class GroupBeside {
                     .setDataStreamAddress(address == null ? member.getDataStreamAddress() : address)
                     .build());
         }
+        if (!firstVoters.isEmpty()
+                && 2 * firstVoters.stream().filter(members::contains).count() <= firstVoters.size()) {
+            DurableFiles.LOCAL.create(joinedMarkers().get(0));
+            firstVoters = List.of();
+        }
         Map<RaftPeerId, Reply> replies = new LinkedHashMap<>();
         for (RaftPeer member : members) {
             if (!member.getId().equals(self) && !RaftIds.isListener(member)) {
@@ -329,9 +345,9 @@ final class GroupBeside {
                 && replies.values().stream().noneMatch(Reply.Bootstrapping.class::isInstance);
         if (begins && !isBootstrapAllowed && joinedMarkers().stream().anyMatch(Files::exists)) {
             return new Decision.Wait(
-                    "until they add this node, which first started without peers. No voter of that group has them, so keep"
-                            + " its former members running. Unless the files follow that group, call changeMembers().add there. If there never"
-                            + " were files, call allowBootstrap() on one voter");
+                    "until they add this node, which first started without peers, or with peers that have left. No voter of that"
+                            + " group has them, so keep its former members running. Unless the files follow that group, call"
+                            + " changeMembers().add there. If there never were files, call allowBootstrap() on one voter");
         }
         return decision;
     }

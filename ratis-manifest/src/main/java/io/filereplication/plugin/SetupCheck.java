@@ -189,6 +189,12 @@ final class SetupCheck {
         if (accepted != null) {
             return;
         }
+        for (RaftGroupId own : fileGroups.withFilesBeside()) {
+            GroupParts files = fileGroups.find(GroupBeside.idOf(own));
+            if (files != null) {
+                files.raft().beside().ifPresent(beside -> beside.checkInitialPeers(server));
+            }
+        }
         if (server.getDataStreamServerRpc().getInetSocketAddress() == null) {
             for (RaftGroupId group : server.getGroupIds()) {
                 setRejected(group, !stored.contains(group.getUuid().toString()));

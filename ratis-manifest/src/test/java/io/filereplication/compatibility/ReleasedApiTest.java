@@ -53,7 +53,7 @@ class ReleasedApiTest {
         assertThat(types).isEqualTo(ApiSignatures.MORE_TYPES);
     }
 
-    /** Their classes are public only for each other, and the library's jar does not have them. */
+    /** Their classes are public only for each other, also those that the library's jar has. */
     @Test
     void noTypeOfTheCommandLineOrTheNodeIsPartOfTheApi() throws Exception {
         assertThat(new ApiSignatures(CLASSES).names())

@@ -28,7 +28,10 @@ import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.storage.RaftStorage.StartupOption;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.junit.jupiter.api.AfterEach;
@@ -120,7 +123,8 @@ class FileReplicationServerTest {
         assertThatIllegalStateException().isThrownBy(first::start);
         assertThat(member.data().resolve("control.socket")).doesNotExist();
 
-        // Without setGroup, Ratis finds the group on the disk.
+        // Without setGroup, Ratis finds the group on the disk. A server without a socket has no control.properties.
+        Files.delete(member.data().resolve("control.properties"));
         FileReplicationServer second = start(member.builder());
         put(second, id, "b");
 
@@ -154,9 +158,9 @@ class FileReplicationServerTest {
         add(next, group);
         awaitEntry(next, id, "a");
 
-        // Faster than the poll.
+        // Faster than the poll, and as a server that is no longer a member of the application's group.
         removeAndDelete(next, id);
-        add(next, group);
+        add(next, RaftGroup.valueOf(id));
         put(next, id, "b");
         awaitEntry(next, id, "a");
         assertThat(requested).containsExactly(id, id, id);
@@ -240,6 +244,43 @@ class FileReplicationServerTest {
 
         member.builder(group).build().close();
         start(member.builder(group));
+    }
+
+    @Test
+    void aGroupOnADiskThatIsNotMountedIsNotFormattedAgain() throws Exception {
+        List<Path> disks = List.of(member.raft(), directory.resolve("second"));
+        RaftProperties properties = member.properties();
+        RaftServerConfigKeys.setStorageDir(
+                properties, disks.stream().map(Path::toFile).toList());
+        start(member.builder(group).setProperties(properties).setOption(StartupOption.FORMAT));
+        close();
+        for (Path disk : disks) {
+            if (Files.exists(disk.resolve(id.getUuid().toString()))) {
+                Files.move(disk, directory.resolve("unmounted"));
+            }
+        }
+
+        assertThatIOException()
+                .isThrownBy(() -> start(member.builder(group).setProperties(properties)))
+                .withMessageContaining("Storage directory not found");
+    }
+
+    /** The next start is no first one, and would wait for {@code allowBootstrap}. */
+    @Test
+    void aRejectedFirstStartWithPeersDoesNotCountAsOneWithout() throws Exception {
+        RaftPeer wrong = RaftPeer.newBuilder(member.peer())
+                .setDataStreamAddress(member.peer().getAddress())
+                .build();
+        RaftGroup both =
+                RaftGroup.valueOf(id, wrong, EmbeddedMember.of("n2", directory).peer());
+        Path marker = member.raft().resolve(GroupBeside.idOf(id).getUuid() + ".joined");
+        FileReplicationServer server = member.builder(both).build();
+        servers.add(server);
+        assertThat(marker).exists();
+
+        assertThatIllegalArgumentException().isThrownBy(server::start).withMessageContaining("is its Raft address");
+
+        assertThat(marker).doesNotExist();
     }
 
     @Test

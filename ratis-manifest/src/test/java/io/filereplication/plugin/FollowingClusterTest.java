@@ -247,6 +247,18 @@ class FollowingClusterTest {
         n2.put("a");
     }
 
+    /** An operator may give a new server the old members as its peers, and those may have the files. */
+    @Test
+    @Tag("slow")
+    void aNewServerWhosePeersHaveLeftBeginsNoGroup() throws Exception {
+        n1.startWithoutPlugin(n1.peer, n2.peer);
+        n2.start(n1.peer, n2.peer);
+
+        setVoters(n2);
+
+        n2.awaitProblem(Code.AWAITING_GROUP, "with peers that have left");
+    }
+
     @Test
     @Tag("slow")
     void noVoterGoesWhileAnotherHasNoPlugin() throws Exception {
