@@ -12,6 +12,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
@@ -25,6 +26,7 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.store.PublishedFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.time.ManualScheduler;
@@ -49,7 +51,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
@@ -205,15 +206,22 @@ public final class OneNodesFiles {
         return storage.published().get(path);
     }
 
-    /** Names of kept and partial files, without deleted and replaced ones. */
+    /** Names of kept and partial files, without deleted and replaced ones, and without the second names of published ones. */
     public List<String> kept() throws StorageException {
         List<String> deleted =
                 local.deleted("").map(file -> file.entry().sha256().hex()).toList();
-        return Stream.concat(
-                        storage.list(".filereplication/kept").stream(),
-                        storage.list(".filereplication/partial").stream())
-                .filter(name -> deleted.stream().noneMatch(name::startsWith))
-                .toList();
+        List<String> names = new ArrayList<>(storage.list(Names.KEPT));
+        for (PublishedFile file : local.page(null, Integer.MAX_VALUE)) {
+            String name = Names.of(file.entry());
+            if (names.contains(name)
+                    && storage.stat(Names.inKept(name))
+                            .equals(storage.stat(file.path().value()))) {
+                names.remove(name);
+            }
+        }
+        names.addAll(storage.list(Names.PARTIAL));
+        names.removeIf(name -> deleted.stream().anyMatch(name::startsWith));
+        return names;
     }
 
     /** Compares the manifest with the disk, and deletes bytes that are no longer needed. */

@@ -52,6 +52,8 @@ final class Callers {
     /** A small disk has this much space besides the files that are there. */
     private static final int MAX_FREE_BYTES = 2 * PrefixDigests.CHUNK_BYTES;
 
+    private static final int BUSY_CHANGES = 10;
+
     /** A put needs fewer inodes, also with a new directory and its digests. */
     private static final int INODES_OF_A_PUT = 4;
 
@@ -295,7 +297,9 @@ final class Callers {
                 life.process(),
                 "drain",
                 () -> life.calls().make("drain", () -> {
-                    if (!life.drainAll(TIMEOUT)) {
+                    int before = world.log().lastPosition();
+                    // A busy writer may keep the node from ever being idle.
+                    if (!life.drainAll(TIMEOUT) && world.log().lastPosition() < before + BUSY_CHANGES) {
                         world.checks().violated(life.node(), "drain waited in vain for the puts of its node");
                     }
                 }));

@@ -198,7 +198,8 @@ final class Reads {
         }
         List<FileVersion> versions =
                 deleted.stream().map(file -> file.entry().version()).toList();
-        for (DeletedFile file : node.storageFaults() == failures ? before : List.<DeletedFile>of()) {
+        // Without links, a restore renames its file, and a listing may miss that.
+        for (DeletedFile file : node.storageFaults() == failures && node.hasLinks() ? before : List.<DeletedFile>of()) {
             boolean isDeleted = after.contains(file)
                     && !wasManifest(entries -> entries.containsKey(file.entry().path()));
             require(!isDeleted || versions.contains(file.entry().version()), "deleted", deleted + " lacks " + file);

@@ -280,6 +280,10 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public void makeDirectory(String name) throws StorageException {
+        Life life = node.life();
+        if (life != null && name.startsWith(OWN + "/trash")) {
+            var unused = node.world().promises().noticeEvictions(life); // they are not part of the syncs that follow
+        }
         change("make directory", name, () -> {
             requireInode(name);
             disk.makeDirectory(name);

@@ -131,7 +131,7 @@ final class FileReplicationTest {
 
     /** Digest files are not fsynced. */
     @Test
-    void awaitLocalWaitsForTheDigestsThatAPowerLossHasTaken() throws Exception {
+    void aFileOpensWithoutTheDigestsThatAPowerLossHasTaken() throws Exception {
         node.startPulling();
         FileEntry entry = put(A, new byte[(1 << 20) + 1]).join();
         node.close();
@@ -139,11 +139,7 @@ final class FileReplicationTest {
         node.startPulling();
         assertThat(node.puller.fullyCaughtUp()).isTrue();
 
-        CompletableFuture<FileEntry> local = node.files.awaitLocal(A, CALL);
-
-        assertThat(local).isNotDone();
-        node.time.runReady();
-        assertThat(local).isCompletedWithValue(entry);
+        assertThat(node.files.awaitLocal(A, CALL)).isCompletedWithValue(entry);
         node.files.open(A).close();
     }
 
@@ -151,6 +147,7 @@ final class FileReplicationTest {
     void awaitLocalDoesNotCompleteForAFileThatAnotherProgramHasRemoved() throws Exception {
         node.startPulling();
         put(A, BYTES).join();
+        node.collect(); // the second name would repair the file
         node.storage.remove(A);
 
         CompletableFuture<FileEntry> local = node.files.awaitLocal(A, CALL);
@@ -601,6 +598,7 @@ final class FileReplicationTest {
     void aCopyThatIsNotWhatWasPutIsDamagedHoweverLongItIs(String content) throws Exception {
         node.startPulling();
         FileEntry entry = put(A, BYTES).join();
+        node.collect(); // the second name would repair the file
         node.storage.place(A, content.getBytes(StandardCharsets.UTF_8));
 
         assertThat(node.files.verify(entry, 0)).isEqualTo(FileReplication.Verified.DAMAGED);

@@ -550,6 +550,10 @@ final class Puts {
                     || (!isLinked && (seen == null || !seen.stamp().equals(hashed.stamp())))) {
                 throw changed();
             }
+            PublishedFile replaced = parts.journal().get(path);
+            if (replaced != null && !replaced.stamp().equals(hashed.stamp())) {
+                parts.journal().doubt(replaced); // its content may be registered again before this file is published
+            }
             parts.saveDigests(hashed.digests());
             Kept file = hasFailedSync ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
             result = new Durable(file, path, content, hashed.digests().sizeBytes());

@@ -256,7 +256,8 @@ final class Reuse {
     @Nullable
     Kept takeBack(DeletedFile deleted) throws StorageException {
         FileEntry entry = deleted.entry();
-        Kept file = rehashOrRelease(kept.use(Names.of(entry)), entry, Contents.NO_PROGRESS);
+        // The second name of a published file is not in the trash.
+        Kept file = journal.has(entry) ? null : rehashOrRelease(kept.use(Names.of(entry)), entry, Contents.NO_PROGRESS);
         return file != null ? file : takeFromTrash(entry, deleted, Contents.NO_PROGRESS);
     }
 

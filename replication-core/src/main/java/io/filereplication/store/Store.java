@@ -838,7 +838,7 @@ public final class Store implements LocalFiles {
         try {
             // Otherwise the next start would take the equal bytes of a failed put for a file that an old record has
             // lost.
-            journal.forgetRemoved(parts.now(), manifest.appliedIndex());
+            journal.forgetRemoved(parts.now(), manifest.appliedIndex(), emptied.files() > 0);
         } finally {
             switching.unlock();
         }

@@ -291,6 +291,29 @@ final class ClaimsTest {
     }
 
     @Test
+    void aFileThatAProgramHasReplacedToRegisterAnotherNoLongerCountsAsPublished() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        replaceByRename(TWO);
+        store.keepPlaced(A).close();
+
+        assertThat(store.isPublished(FIRST)).isFalse();
+    }
+
+    @Test
+    void anEmptyingThatTheJournalCannotForgetSaysSo() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        fixture.manifest.delete(A, 2);
+        store.remove(List.of(A));
+        fixture.scheduler.fireTimers();
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("write") && step.contains("journal-2"));
+
+        for (int i = 0; i < 2; i++) {
+            assertThatThrownBy(() -> store.emptyTrash("", Duration.ZERO)).hasMessageContaining("empty the trash again");
+        }
+        assertThat(trash()).isEmpty();
+    }
+
+    @Test
     void eachChangeOfWhatCanBePublishedIsAnEvent() throws Exception {
         List<Boolean> events = new ArrayList<>();
         store.watchKept((path, isPublishable) -> events.add(isPublishable));
