@@ -48,6 +48,7 @@ import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.exceptions.AlreadyExistsException;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.CodeInjectionForTesting;
@@ -342,7 +343,18 @@ public class TestCluster implements AutoCloseable {
 
     /** Adds one more group to a running server. */
     public void addGroup(Member member, RaftGroup added) throws IOException {
-        administer(client -> client.getGroupManagementApi(member.peer().getId()).add(added));
+        try {
+            administer(client ->
+                    client.getGroupManagementApi(member.peer().getId()).add(added));
+        } catch (AlreadyExistsException e) {
+            // On a busy machine, the client repeats a request that is still running.
+            await(
+                    member + " has the new group",
+                    () -> member.server()
+                            .getDivision(added.getGroupId())
+                            .getInfo()
+                            .isAlive());
+        }
     }
 
     public void transferLeadership(Member to) {

@@ -75,6 +75,7 @@ public final class Manifest implements ManifestView {
     /** The newest format that an accepted proposal enables. This manifest may not have applied that log entry yet. */
     private volatile int acceptedFormat;
 
+    private volatile Runnable beforeSnapshots = () -> {};
     private volatile boolean paused;
     private volatile boolean loading;
     private volatile NodeLog log;
@@ -344,7 +345,12 @@ public final class Manifest implements ManifestView {
      */
     public ManifestSnapshot beginSnapshot() {
         ManifestState target = state;
-        return new ManifestSnapshot(target, target.beginCut(), group);
+        return new ManifestSnapshot(target, target.beginCut(), group, beforeSnapshots);
+    }
+
+    /** Runs {@code task} before each snapshot is written, on the writing thread. Internal: not for applications. */
+    public void beforeSnapshots(Runnable task) {
+        beforeSnapshots = task;
     }
 
     /** Writes a snapshot of the current manifest on the calling thread; see {@link ManifestSnapshot#writeTo}. */

@@ -12,11 +12,13 @@ public final class ManifestSnapshot implements AutoCloseable {
     private final ManifestState state;
     private final SnapshotCut cut;
     private final GroupId group;
+    private final Runnable beforeWrite;
 
-    ManifestSnapshot(ManifestState state, SnapshotCut cut, GroupId group) {
+    ManifestSnapshot(ManifestState state, SnapshotCut cut, GroupId group, Runnable beforeWrite) {
         this.state = state;
         this.cut = cut;
         this.group = group;
+        this.beforeWrite = beforeWrite;
     }
 
     /** The log index of the snapshot. */
@@ -30,6 +32,7 @@ public final class ManifestSnapshot implements AutoCloseable {
      * anything durable.
      */
     public void writeTo(OutputStream out) throws IOException {
+        beforeWrite.run();
         new SnapshotWriter(out).write(cut, group);
         out.flush();
     }

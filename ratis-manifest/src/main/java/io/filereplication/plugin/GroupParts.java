@@ -197,6 +197,7 @@ final class GroupParts implements AutoCloseable {
     /** Subscribes the parts to the events of the parts that were created before them. */
     private void subscribe(LocalFiles store) {
         manifest.addListener(files.puller());
+        manifest.beforeSnapshots(store::recordLosses);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
         manifest.addListener(raft.participation());
         if (stateMachine != null) {

@@ -101,6 +101,20 @@ final class ApplyLoop {
         return logFailed;
     }
 
+    /** Like a real snapshot, this one is written beside the apply thread, after the store has recorded its losses. */
+    private void takeSnapshot() {
+        long index = manifest.appliedIndex();
+        Life life = node.life();
+        if (life != null) {
+            kernel.spawn(life.process(), "snapshot", () -> {
+                life.files().recordLosses();
+                if (node.life() == life && !life.isClosing()) {
+                    node.snapshotTaken(index);
+                }
+            });
+        }
+    }
+
     /** Adds the first listener of the manifest. */
     void listen(ManifestListener listener, Puller puller) {
         manifest.addListener(new ForwardingListener(listener) {
@@ -175,7 +189,7 @@ final class ApplyLoop {
                 replayed = faults.below(3) == 0 && !world.isCutOff(node) ? log.lastIndex() : replayed;
                 apply(applied + 1, puller);
                 if (faults.chance(15)) {
-                    node.snapshotTaken(manifest.appliedIndex());
+                    takeSnapshot();
                 }
             }
         }

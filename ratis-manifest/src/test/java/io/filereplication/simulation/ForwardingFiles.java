@@ -197,6 +197,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public void recordLosses() {
+        files.recordLosses();
+    }
+
+    @Override
     public void compared(List<FileEntry> gone, List<FileEntry> arrived) {
         files.compared(gone, arrived);
     }

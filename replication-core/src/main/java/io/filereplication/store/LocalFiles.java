@@ -188,6 +188,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Like {@link #deregistered}, for the difference between the published files and a manifest whose changes were not announced. From memory. */
     void compared(List<FileEntry> gone, List<FileEntry> arrived);
 
+    /** Makes the decisions of {@link #deregistered} durable, which otherwise happens soon. Call this before a snapshot ends the replay of their entries. */
+    void recordLosses();
+
     /** Tells the store the new attributes of a file, for a later restore. Never blocks. */
     void attributesChanged(FileEntry entry);
 

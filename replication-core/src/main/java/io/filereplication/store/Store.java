@@ -698,11 +698,15 @@ public final class Store implements LocalFiles {
         return leftovers.paths();
     }
 
-    /** A switch has often recorded them by now. */
-    private void recordLosses() {
+    @Override
+    public void recordLosses() {
+        isRecordDue.set(false);
+        if (!journal.hasUnwritten()) {
+            return;
+        }
         switching.lock();
         try {
-            isRecordDue.set(false);
+            // A switch has often recorded them by now.
             if (journal.hasUnwritten()) {
                 kept.sync();
                 journal.write(JournalRecord.ofSwitch(parts.now(), manifest.appliedIndex(), List.of(), List.of()));

@@ -99,6 +99,9 @@ public final class Trash {
     /** Directories that have lost a file since their summary was made. */
     private final Set<Long> outdated = ConcurrentHashMap.newKeySet();
 
+    /** Directories whose list could not be read at the start. */
+    private final Set<Long> unreadable = ConcurrentHashMap.newKeySet();
+
     private final AtomicBoolean isDropDue = new AtomicBoolean();
     private final AtomicLong earlyFiles = new AtomicLong();
 
@@ -140,7 +143,7 @@ public final class Trash {
         boolean move(DeletedFile file, String place);
     }
 
-    /** Reads the directories of earlier processes. One that cannot be read is logged, and stays until the whole trash is emptied. */
+    /** Reads the directories of earlier processes. One that cannot be read is logged, and each collection tries again. */
     public void load() throws StorageException {
         maxBytes = limits.maxBytes(disk.space().totalBytes());
         for (long number : TrashBatch.numbers(disk)) {
@@ -148,12 +151,22 @@ public final class Trash {
             try {
                 update(number, TrashBatch.read(disk, number));
             } catch (StorageException e) {
+                unreadable.add(number);
                 log.warn(
                         LOG,
-                        "cannot restore the files in {}, which stay until the whole trash is emptied. {}",
+                        "cannot restore the files in {}, which stay until they can be read or the whole trash is emptied. {}",
                         TrashBatch.directory(number),
                         e.getMessage());
             }
+        }
+    }
+
+    private boolean tryAgain(long number) {
+        try {
+            update(number, TrashBatch.read(disk, number));
+            return true;
+        } catch (StorageException e) {
+            return false; // the start has logged it
         }
     }
 
@@ -369,6 +382,7 @@ public final class Trash {
         maxBytes = limits.maxBytes(disk.space().totalBytes());
         changing.lock();
         try {
+            unreadable.removeIf(this::tryAgain);
             if (!batches.isEmpty()) {
                 batches.keySet().retainAll(Set.copyOf(TrashBatch.numbers(disk)));
                 verified.keySet().retainAll(batches.keySet());

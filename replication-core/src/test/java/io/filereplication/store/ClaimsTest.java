@@ -314,6 +314,19 @@ final class ClaimsTest {
     }
 
     @Test
+    void aLossIsDurableBeforeASnapshotEndsItsReplay() throws Exception {
+        hold(FIRST, ONE);
+        fixture.scheduler.executeWith(task -> {});
+        apply(FIRST);
+        apply(SECOND);
+        store.recordLosses();
+        disk = disk.losePower();
+        start();
+
+        assertThat(trash()).containsExactly(FIRST);
+    }
+
+    @Test
     void eachChangeOfWhatCanBePublishedIsAnEvent() throws Exception {
         List<Boolean> events = new ArrayList<>();
         store.watchKept((path, isPublishable) -> events.add(isPublishable));

@@ -627,6 +627,20 @@ final class TrashTest {
     }
 
     @Test
+    void aListThatCouldNotBeReadAtTheStartIsReadLater() throws Exception {
+        lose("a", SMALL);
+        settle();
+        disk = disk.kill();
+        disk.failReads(name -> name.endsWith("/list"));
+        start();
+        assertThat(listed()).isEmpty();
+        disk.failReads(name -> false);
+        store.collect();
+
+        assertThat(listed()).containsExactly("a");
+    }
+
+    @Test
     void aFileThatTheDiskRefusesToMoveStaysRestorable() throws Exception {
         FileEntry stuck = lose("a", SMALL);
         lose("b", SMALL);
