@@ -3,6 +3,7 @@ package io.filereplication.model;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -50,12 +51,9 @@ final class Fr {
     /** Gives the node a control socket. */
     static AutoCloseable listen(FileReplicationNode node, Path storageRoot, Path socket)
             throws ReflectiveOperationException {
-        Class<?> requests = type("node.command.Requests");
-        Object handler = requests.getConstructor(FileReplicationNode.class, String.class, Path.class)
-                .newInstance(node, "files", storageRoot);
         return (AutoCloseable) type("node.command.ControlServer")
-                .getMethod("listen", Path.class, requests)
-                .invoke(null, socket, handler);
+                .getMethod("listen", Path.class, ReplicatedGroup.class, String.class, Path.class)
+                .invoke(null, socket, node.group(), "files", storageRoot);
     }
 
     static Said run(List<String> arguments) throws ReflectiveOperationException {

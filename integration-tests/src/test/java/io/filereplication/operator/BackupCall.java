@@ -1,6 +1,7 @@
 package io.filereplication.operator;
 
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
@@ -51,11 +52,8 @@ final class BackupCall {
             FileReplicationNode node, Path storageRoot, Path socket, Path target, boolean isLocal, Duration wait)
             throws IOException, Rejected {
         try {
-            Class<?> requests = type("command.Requests");
             Class<?> clients = type("control.ControlClient");
             Class<?> replies = type("control.ControlClient$Replies");
-            Object handler = requests.getConstructor(FileReplicationNode.class, String.class, Path.class)
-                    .newInstance(node, "campaign", storageRoot);
             Message request = request(Map.of(
                     "directory", target.getParent().toString(),
                     "name", target.getFileName().toString(),
@@ -64,8 +62,8 @@ final class BackupCall {
             Object ignoring =
                     Proxy.newProxyInstance(NODE_CLASSES, new Class<?>[] {replies}, (self, method, arguments) -> null);
             try (AutoCloseable server = (AutoCloseable) type("command.ControlServer")
-                            .getMethod("listen", Path.class, requests)
-                            .invoke(null, socket, handler);
+                            .getMethod("listen", Path.class, ReplicatedGroup.class, String.class, Path.class)
+                            .invoke(null, socket, node.group(), "campaign", storageRoot);
                     AutoCloseable client = (AutoCloseable)
                             clients.getMethod("connect", Path.class).invoke(null, socket)) {
                 Object done =

@@ -49,71 +49,77 @@ final class CheckersBiteTest {
             new Bug(
                     "bad bytes stay in the partial file and are the file next time",
                     BrokenPeers::keepsBadBytes,
-                    "bytes of no registered version"),
-            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks"),
+                    "bytes of no registered version",
+                    3),
+            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 4),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
                     "bytes of no registered version",
-                    2),
+                    3),
             new Bug(
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
                     "but lacks|other bytes",
-                    2),
+                    7),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
                     "it came back",
-                    8),
+                    13),
             new Bug(
                     "a late delete removes what is registered anew",
                     BrokenManifest::deletesByPath,
                     "although it is registered",
-                    2),
+                    5),
             new Bug(
                     "what is in the way is moved away before there is anything in its place",
                     BrokenFiles::makesRoomFirst,
-                    "emptied although"),
-            new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 2),
+                    "emptied although",
+                    4),
+            new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 5),
             new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 15),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
                     "no registered version after a restart",
-                    4),
+                    5),
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
-                    2),
+                    4),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
             new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 4),
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
                     "peers are told to ask again",
-                    11),
+                    12),
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
                     "a part of a change",
-                    2),
+                    7),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
-                    7),
-            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 5),
-            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again"),
+                    9),
+            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 7),
+            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 13),
             new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 5),
             new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 19),
-            new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much"),
+            new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 5),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in"),
-            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 2),
+            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 5),
             new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps"),
-            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 4),
-            new Bug("(operating) a pause is ignored", BrokenOperations::ignoresPauses, "although pulling is paused", 2),
+            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 6),
+            new Bug(
+                    "(operating) a pause is ignored",
+                    BrokenOperations::ignoresPauses,
+                    "although pulling is paused",
+                    19),
             new Bug(
                     "(operating) a node whose log has failed says that it is caught up",
                     BrokenOperations::ignoresFailedLogs,
@@ -123,12 +129,12 @@ final class CheckersBiteTest {
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
                     "whose log has failed",
-                    2),
+                    5),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
                     "although no worker has one|closing the puller took",
-                    4),
+                    241),
             new Bug(
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
@@ -138,16 +144,17 @@ final class CheckersBiteTest {
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
                     "allowed by a limit",
-                    4),
+                    7),
             new Bug(
                     "(operating) a secret goes before its successor is known",
                     BrokenOperations::rotatesCarelessly,
-                    "does not come to rest"),
+                    "does not come to rest",
+                    2),
             new Bug(
                     "(operating) the filter is ignored",
                     BrokenOperations::ignoresTheFilter,
                     "although it is not wanted",
-                    8),
+                    9),
             new Bug(
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
@@ -156,11 +163,13 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
-                    "does not come to rest"),
+                    "does not come to rest",
+                    5),
             new Bug(
                     "the node does not wait for its own opening",
                     BrokenOperations::doesNotWaitForItsOpening,
-                    "before the writer session was open"),
+                    "before the writer session was open",
+                    2),
             new Bug(
                     "files are removed after the log was lost",
                     BrokenManifest::hidesItsHistory,
@@ -175,7 +184,7 @@ final class CheckersBiteTest {
                     "a kept file is deleted that a registered file needs",
                     BrokenFiles::collectsNeededFiles,
                     "its kept bytes were deleted",
-                    2),
+                    3),
             new Bug(
                     "a kept file is deleted in the round in which it was promised",
                     BrokenFiles::collectsPromisedFiles,
@@ -183,7 +192,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(store) the bytes of a put are not held until its outcome is known",
                     BrokenFiles::doesNotHoldPuts,
-                    "is registered, and too few members have it"),
+                    "is registered, and too few members have it",
+                    4),
             new Bug(
                     "(put) a file is registered when one disk has it",
                     BrokenFiles::asksNobodyToHoldPuts,
@@ -193,12 +203,12 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    5),
+                    14),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
                     "a part of a change",
-                    39),
+                    73),
             new Bug(
                     "the files of a change appear one by one",
                     BrokenManifest::tellsOnePathAtATime,
@@ -208,7 +218,7 @@ final class CheckersBiteTest {
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
                     "sees a part of a change",
-                    2));
+                    6));
 
     private static final Map<Bug, Future<SeedRange.Result>> SEARCHES = new HashMap<>();
     private static final ExecutorService SEARCHERS = Executors.newFixedThreadPool(KERNELS);
