@@ -401,6 +401,10 @@ final class Model {
             for (Node node : nodes) {
                 node.published.values().forEach(copy -> allowFor(node, copy, reduced));
                 node.trash.forEach(this::allowOtherAttributes);
+                // A node that does not want the returned content may still date its copy by the path's next loss.
+                node.trash.stream()
+                        .filter(old -> old.is(old.path, puts.get(old.path)) && !node.wants(old.path))
+                        .forEach(old -> old.isOptional = true);
                 if (node.isRunning) {
                     node.catchUp(moves.keySet());
                 } else {
