@@ -58,6 +58,8 @@ final class Promises {
     private final Map<String, Long> endedAt = new HashMap<>();
     /** The step at which a put or a fetch has brought a file into {@code kept/}, by the node and the name. */
     private final Map<String, Long> keptAt = new HashMap<>();
+    /** The first step at which a node had a file in {@code kept/} while its disk was full, by the node and the name. */
+    private final Map<String, Long> keptWhenFullAt = new HashMap<>();
 
     private final Map<Life, Long> earlyFiles = new HashMap<>();
     /** Up to this step, a trash or a disk was too small, or a journal was lost. */
@@ -307,6 +309,7 @@ final class Promises {
             for (String name : life.node().disk().ownNames("kept")) {
                 long kept = keptAt.getOrDefault(life.id() + name, Long.MAX_VALUE);
                 if (rejectedAt.getOrDefault(name, -1L) > kept
+                        && !mayBeSpared(life, name)
                         && !wasRegisteredSince(name, kept)
                         && !isBeingPut(name)
                         && !waitsForTrash(life, name)) {
@@ -314,6 +317,15 @@ final class Promises {
                 }
             }
         }
+    }
+
+    void diskIsFull(SimulatedNode node) {
+        node.disk().ownNames("kept").forEach(name -> keptWhenFullAt.putIfAbsent(node.id() + name, kernel.steps()));
+    }
+
+    /** Bytes that are requested again after a shortage stay until the next scan, because they may belong to a change that is under way. */
+    private boolean mayBeSpared(Life life, String name) {
+        return keptWhenFullAt.getOrDefault(life.id() + name, Long.MAX_VALUE) < endedAt.getOrDefault(name, -1L);
     }
 
     /** A failed put may have replaced the bytes of a lost file. */

@@ -592,7 +592,10 @@ final class SimulatedNode {
         if (kind == FaultKind.STORAGE_ERROR || kind == FaultKind.INTERRUPTED || kind == FaultKind.SHORT_WRITE) {
             storageFaults++;
         }
-        wasFull |= kind == FaultKind.DISK_FULL;
+        if (kind == FaultKind.DISK_FULL) {
+            wasFull = true;
+            world.promises().diskIsFull(this);
+        }
     }
 
     /** True if this process has met a full disk. Then replaced files may disappear before the new ones appear. */
