@@ -29,6 +29,9 @@ import org.apache.ratis.util.TimeDuration;
 final class BulkLoadServer implements AutoCloseable {
     private static final RetryPolicy FOR_30_SECONDS =
             RetryPolicies.retryUpToMaximumCountWithFixedSleep(300, TimeDuration.ONE_SECOND.multiply(0.1));
+    /** A busy member may miss the client's timeout. One that is down must not delay the caller for long. */
+    private static final RetryPolicy TEN_TIMES =
+            RetryPolicies.retryUpToMaximumCountWithFixedSleep(10, TimeDuration.ONE_SECOND.multiply(0.1));
 
     private final BulkLoadStateMachine stateMachine = new BulkLoadStateMachine();
     private final FileReplicationServer server;
@@ -80,7 +83,7 @@ final class BulkLoadServer implements AutoCloseable {
         }
         List<RaftPeer> members = members();
         long firstNeeded = Long.MAX_VALUE;
-        try (RaftClient client = client(members, RetryPolicies.noRetry())) {
+        try (RaftClient client = client(members, TEN_TIMES)) {
             for (RaftPeer member : members) {
                 RaftClientReply reply = requireSuccess(client.io().sendStaleRead(Message.EMPTY, 0, member.getId()));
                 firstNeeded = Math.min(
