@@ -152,6 +152,8 @@ final class Model {
         final Map<String, Copy> published = new TreeMap<>();
         /** The oldest first. */
         final List<Copy> trash = new ArrayList<>();
+        /** Every copy that has lost its path here, also by a move. */
+        private final List<Copy> left = new ArrayList<>();
 
         boolean isRunning = true;
 
@@ -184,6 +186,7 @@ final class Model {
                     continue;
                 }
                 published.remove(copy.path);
+                left.add(copy);
                 if (copy.mayBeDamaged) {
                     damaged.add(copy.file.content());
                 }
@@ -401,10 +404,11 @@ final class Model {
             for (Node node : nodes) {
                 node.published.values().forEach(copy -> allowFor(node, copy, reduced));
                 node.trash.forEach(this::allowOtherAttributes);
-                // A node that does not want the returned content may still date its copy by the path's next loss.
-                node.trash.stream()
-                        .filter(old -> old.is(old.path, puts.get(old.path)) && !node.wants(old.path))
-                        .forEach(old -> old.isOptional = true);
+                // Only the log says what is lost, so bytes that a node still keeps for this path may reach its trash.
+                puts.keySet().stream()
+                        .filter(path ->
+                                !node.wants(path) && node.left.stream().anyMatch(old -> old.is(path, file(path))))
+                        .forEach(node::mayPass);
                 if (node.isRunning) {
                     node.catchUp(moves.keySet());
                 } else {
