@@ -251,8 +251,9 @@ final class Pulls {
         } else if (pull.verifies() && pull.state instanceof Queued queued) {
             moveToHead(pull, queued);
         }
-        if (occasion == Occasion.REGISTERED) {
-            if (pull.awaitsFetch() && pull.hold() == null && files.isPublishable(pull.entry)) {
+        // An earlier version with the same content may have taken the kept file since this one was registered.
+        if (occasion == Occasion.REGISTERED && files.isPublishable(pull.entry)) {
+            if (pull.awaitsFetch() && pull.hold() == null) {
                 onKept(pull);
             }
         } else if (pull.state == Stage.AWAITS_CHANGE) {

@@ -347,7 +347,7 @@ final class Switch {
     private List<PublishedFile> change(long nowMillis, long appliedIndex, Losses losses) throws StorageException {
         journal.begin(taken);
         findTaken();
-        keepOldFiles();
+        keepOldFiles(false);
         JournalRecord record = JournalRecord.ofSwitch(
                 nowMillis, appliedIndex, given.stream().map(file -> file.file).toList(), List.copyOf(taken));
         losses.leaving(journal.leaving(record));
@@ -428,7 +428,7 @@ final class Switch {
             }
         }
         last.findTaken().forEach((path, seen) -> last.doubtRestored(seen, before.getOrDefault(path, List.of())));
-        last.keepOldFiles();
+        last.keepOldFiles(true);
         last.changeNames();
         last.doubtFailures();
         last.copies.forEach(kept::release);
@@ -473,11 +473,13 @@ final class Switch {
 
     // Step 1.
 
-    private void keepOldFiles() throws StorageException {
+    private void keepOldFiles(boolean isRepeated) throws StorageException {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
+            // After the first run of the switch, a put may have brought a better copy, and promised it.
+            Kept.Trust trust = isRepeated && hasKept(keptName) ? Kept.Trust.DOUBTED : file.trust();
             try {
-                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), file.trust()));
+                copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), trust));
             } catch (StorageException e) {
                 if (e.kind() != StorageException.Kind.NO_LINKS) {
                     throw e;
@@ -494,6 +496,11 @@ final class Switch {
             }
         }
         kept.sync();
+    }
+
+    private boolean hasKept(String name) {
+        Kept file = kept.get(name);
+        return file != null && file.hasFile();
     }
 
     // Steps 3 and 4.
