@@ -152,8 +152,6 @@ final class Model {
         final Map<String, Copy> published = new TreeMap<>();
         /** The oldest first. */
         final List<Copy> trash = new ArrayList<>();
-        /** Every copy that has lost its path here, also by a move. */
-        private final List<Copy> left = new ArrayList<>();
 
         boolean isRunning = true;
 
@@ -186,7 +184,6 @@ final class Model {
                     continue;
                 }
                 published.remove(copy.path);
-                left.add(copy);
                 if (copy.mayBeDamaged) {
                     damaged.add(copy.file.content());
                 }
@@ -404,11 +401,8 @@ final class Model {
             for (Node node : nodes) {
                 node.published.values().forEach(copy -> allowFor(node, copy, reduced));
                 node.trash.forEach(this::allowOtherAttributes);
-                // Only the log says what is lost, so bytes that a node still keeps for this path may reach its trash.
-                puts.keySet().stream()
-                        .filter(path ->
-                                !node.wants(path) && node.left.stream().anyMatch(old -> old.is(path, file(path))))
-                        .forEach(node::mayPass);
+                // Only the log says what is lost. A node may still keep the bytes from a move or an earlier put.
+                puts.keySet().stream().filter(path -> !node.wants(path)).forEach(node::mayPass);
                 if (node.isRunning) {
                     node.catchUp(moves.keySet());
                 } else {
