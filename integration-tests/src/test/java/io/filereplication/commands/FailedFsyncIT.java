@@ -63,8 +63,7 @@ class FailedFsyncIT {
             commands.on("n1", "put", large.toString(), "large", "--copies", "1").succeeds();
             commands.await(
                     "a direct write that fails",
-                    () -> Files.readString(commands.directory("n2").resolve("log"))
-                            .contains("Cannot write"));
+                    () -> commands.on("n2", "status", "--local").out().contains("fit on this disk"));
             assertThat(commands.on("n2", "put", put.toString(), "put").code()).isNotZero();
             disk.makeRoom();
             commands.on("n2", "put", put.toString(), "put").succeeds();
