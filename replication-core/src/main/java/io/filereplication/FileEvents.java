@@ -31,7 +31,8 @@ public interface FileEvents {
      * that is far behind catches up, and on a full or failing disk.
      *
      * <p>The lists lack hidden paths and files that this node's {@link ReplicationFilter} has kept away. At least one list has a file. A start
-     * does not report the files that are here already, and new attributes alone cause no switch.
+     * does not report the files that were published before, and new attributes alone cause no switch. A file that another program has put at
+     * its path is reported when this node has verified it.
      *
      * <p>Later switches do not wait for this callback. To read several files that belong together, use {@link FileReplication#follow}.
      *

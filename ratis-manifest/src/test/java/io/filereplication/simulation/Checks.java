@@ -636,6 +636,9 @@ final class Checks {
         if (node.isBusy()) {
             return "it is being closed";
         }
+        if (node.losesTimeUntil() > world.kernel().now()) {
+            return "its disk is still busy";
+        }
         if (life.hasCalls() || life.calls().files().underWay() > 0) {
             return "calls do not end: " + life.calls().running();
         }

@@ -7,6 +7,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.MemoryDisk;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -33,6 +34,8 @@ final class SimulatedDisk implements Disk {
     private final Faults faults;
     private final SimulatedNode node;
     private final MemoryDisk disk;
+    /** The names that a task has just linked to another kept file. It deletes such a link if that file was replaced meanwhile. */
+    private final Map<String, Task> unconfirmed = new HashMap<>();
 
     SimulatedDisk(SimulatedNode node) {
         this.node = node;
@@ -76,6 +79,9 @@ final class SimulatedDisk implements Disk {
 
     private <T> T call(String what, String name, boolean changes, Call<T> call) throws StorageException {
         kernel.step(what, name.hashCode());
+        if (changes && !what.equals("delete") && !unconfirmed.isEmpty()) {
+            unconfirmed.values().remove(kernel.current());
+        }
         takeTime();
         if (node.process().hasEnded()) {
             throw new ProcessEndedError(node.toString());
@@ -167,6 +173,9 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public List<String> list(String directory) throws StorageException {
+        if (node.foreignBytes() > 0 && PARTIAL.equals(directory + "/")) {
+            node.world().promises().diskIsFull(node); // the collector looks for garbage before any write has failed
+        }
         return read("list", directory, () -> disk.list(directory));
     }
 
@@ -201,6 +210,9 @@ final class SimulatedDisk implements Disk {
                 nameChanged(name);
             } else {
                 disk.link(name, other);
+            }
+            if (name.startsWith(KEPT) && other.startsWith(KEPT)) {
+                unconfirmed.put(other, kernel.current());
             }
             if (!name.startsWith(OWN) && other.startsWith(KEPT)) {
                 node.world().checks().linked(node, name, other.substring(KEPT.length()));
@@ -268,7 +280,7 @@ final class SimulatedDisk implements Disk {
         return call("delete", name, true, () -> {
             byte[] before = name.startsWith(KEPT) ? disk.bytes(name) : null;
             boolean isGone = disk.delete(name);
-            if (before != null) {
+            if (before != null && unconfirmed.remove(name) != kernel.current()) {
                 node.world().checks().keptFileDeleted(node, name.substring(KEPT.length()), before);
             } else if (name.startsWith(PARTIAL)) {
                 node.partialDeleted(name.substring(PARTIAL.length()));

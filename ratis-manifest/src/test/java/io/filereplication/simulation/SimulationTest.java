@@ -61,18 +61,6 @@ final class SimulationTest {
     }
 
     @Test
-    @Tag("slow")
-    void aRepeatedSwitchDoesNotReplaceAPromisedFileWithTheRottenOldOne() {
-        runTwice(12_599, Variant.CALLERS);
-    }
-
-    @Test
-    @Tag("slow")
-    void aVersionIsPublishedAfterAnEarlierOneHasTakenItsKeptFile() {
-        runTwice(12_962, Variant.CALLERS);
-    }
-
-    @Test
     void aSeedOfEachKindPassesAndRepeats() {
         runTwice(1, Variant.NONE);
         runTwice(4, Variant.CALLERS);

@@ -1,6 +1,7 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
@@ -33,6 +34,18 @@ record PullParts(
     boolean isRegistered(FileEntry entry) {
         FileEntry registered = manifest.get(entry.path());
         return registered != null && registered.version().equals(entry.version());
+    }
+
+    /**
+     * A file does not count as published while a switch examines its path. If the switch then leaves the file there, no other event tells
+     * those who have asked meanwhile.
+     */
+    void afterSwitch(FilePath path) {
+        changes.check(path);
+        FileEntry registered = manifest.get(path);
+        if (registered != null && files.isPublished(registered)) {
+            waiters.arrived(registered);
+        }
     }
 
     /** The pause before a retry. It doubles with each step, and has jitter. */

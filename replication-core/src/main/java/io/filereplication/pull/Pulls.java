@@ -545,6 +545,7 @@ final class Pulls {
             } else if (pull != null && pull.state == Stage.PUBLISHING) {
                 onNotPublished(pull, outcome);
             }
+            parts.afterSwitch(entry.path());
         });
     }
 
@@ -578,6 +579,7 @@ final class Pulls {
                 markBlocked(pull);
             }
         });
+        change.paths().keySet().forEach(parts::afterSwitch);
         if (result.isComplete()) {
             changes.finished(change).forEach(entry -> offer(entry, Occasion.REGISTERED));
             onChangeEnded(change.paths().keySet());

@@ -65,13 +65,15 @@ final class Removals {
             owner.post(() -> onResults(paths, removals, onRemoved));
         } catch (StorageException e) {
             parts.counters().storageFailure(LOG, "cannot remove files; the next scan tries again", e);
-            owner.post(scans::later);
+            owner.post(() -> {
+                paths.forEach(parts::afterSwitch);
+                scans.later();
+            });
         }
     }
 
     private void onResults(List<FilePath> paths, List<Removal> removals, Consumer<FilePath> onRemoved) {
-        // A file that the removal has spared did not count as published meanwhile, so its change may be complete now.
-        paths.forEach(parts.changes()::check);
+        paths.forEach(parts::afterSwitch);
         List<FilePath> postponed = new ArrayList<>();
         for (int i = 0; i < paths.size(); i++) {
             if (removals.get(i).file() != null) {

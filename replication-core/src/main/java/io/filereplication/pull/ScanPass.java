@@ -130,7 +130,7 @@ final class ScanPass {
         if (files.distrust() != null || (cursor == null && page.isEmpty())) {
             return compared(null);
         }
-        superfluous(page).forEach(difference::delete);
+        superfluous(page, false).forEach(difference::delete);
         for (PublishedFile file : page) {
             FileEntry registered = manifest.get(file.path());
             if (gone.size() < MAX_CHANGING && (registered == null || !registered.hasContentOf(file.entry()))) {
@@ -143,12 +143,18 @@ final class ScanPass {
         return new Nothing();
     }
 
-    /** Moves the cursor over the page. Returns the paths where the manifest has no file, or another one that this node does not want. */
-    private List<FilePath> superfluous(List<PublishedFile> page) {
+    /**
+     * Moves the cursor over the page. Returns the paths where the manifest has no file, or another one that this node does not want.
+     *
+     * @param withDoubted true if a doubtful file counts as another one, because no pull would repair it
+     */
+    private List<FilePath> superfluous(List<PublishedFile> page, boolean withDoubted) {
         List<FilePath> paths = new ArrayList<>();
         for (PublishedFile file : page) {
             FileEntry registered = manifest.get(file.path());
-            if (registered == null || (!registered.hasContentOf(file.entry()) && !selection.wants(registered))) {
+            boolean isSame =
+                    registered != null && registered.hasContentOf(file.entry()) && !(withDoubted && file.isDoubted());
+            if (registered == null || (!isSame && !selection.wants(registered))) {
                 paths.add(file.path());
             } else if (file.hasOlderAttributesThan(registered)) {
                 files.attributesChanged(registered); // a snapshot announces no single change
@@ -190,7 +196,7 @@ final class ScanPass {
             enter(Phase.COLLECTING);
             return new Superfluous(files.leftovers());
         }
-        return new Superfluous(superfluous(page));
+        return new Superfluous(superfluous(page, true));
     }
 
     /** Reads the manifest in path order, for the missing small files or the missing large files. Each kind waits for capacity on its own. */

@@ -15,6 +15,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.store.Kept.Trust;
 import io.filereplication.store.LocalFiles.Presence;
+import io.filereplication.store.LocalFiles.Switched;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -215,6 +216,7 @@ final class Contents {
      * doubtful and a copy must replace it.
      */
     private Presence adopt(FileEntry entry, FileStamp stamp, boolean isDurable) throws StorageException {
+        PublishedFile before = journal.get(entry.path());
         boolean hasFailedSync = foreign.hasFailedSync(entry.path(), stamp);
         if (!isDurable && !hasFailedSync) {
             try {
@@ -225,6 +227,10 @@ final class Contents {
             }
         }
         record(new PublishedFile(entry, stamp, hasFailedSync));
+        if (!hasFailedSync && (before == null || !before.entry().hasContentOf(entry))) {
+            parts.announce(new Switched(
+                    List.of(entry), before == null ? Map.of() : Map.of(entry.path(), before.entry()), List.of()));
+        }
         return hasFailedSync ? Presence.ABSENT : Presence.HERE;
     }
 

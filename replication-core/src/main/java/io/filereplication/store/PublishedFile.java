@@ -35,7 +35,7 @@ public final class PublishedFile {
     }
 
     /** Returns true if the file must be hashed before it is used. */
-    boolean isDoubted() {
+    public boolean isDoubted() {
         return inode < 0;
     }
 

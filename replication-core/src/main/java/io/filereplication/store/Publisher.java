@@ -27,10 +27,8 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -54,8 +52,6 @@ final class Publisher {
     /** The last failure to remove the file of a path. */
     private final Map<FilePath, String> undeleted = new ConcurrentHashMap<>();
 
-    private final List<Consumer<Switched>> watchers = new CopyOnWriteArrayList<>();
-
     Publisher(StoreParts parts, Contents contents, Reuse reuse, Leftovers leftovers, ChangedAttributes attributes) {
         this.parts = parts;
         this.disk = parts.disk();
@@ -69,11 +65,6 @@ final class Publisher {
         this.reuse = reuse;
         this.leftovers = leftovers;
         this.attributes = attributes;
-    }
-
-    /** See {@link LocalFiles#watchSwitches}. */
-    void watch(Consumer<Switched> watcher) {
-        watchers.add(watcher);
     }
 
     /** See {@link LocalFiles#publish}. */
@@ -285,7 +276,10 @@ final class Publisher {
 
     /** See {@link LocalFiles#undeleted}. */
     Map<FilePath, String> undeleted() {
-        undeleted.keySet().removeIf(path -> journal.get(path) == null || manifest.get(path) != null);
+        undeleted.keySet().removeIf(path -> {
+            PublishedFile known = journal.get(path);
+            return known == null || !isSuperfluous(known, manifest.get(path));
+        });
         return new TreeMap<>(undeleted);
     }
 
@@ -298,7 +292,7 @@ final class Publisher {
             throw e;
         }
         Switched effect = names.effect(removed);
-        watchers.forEach(watcher -> watcher.accept(effect));
+        parts.announce(effect);
         taken.forEach(path -> noteRemoval(path, names.refusal(path)));
         parts.collector().switched(effect);
         return removed;
@@ -416,13 +410,17 @@ final class Publisher {
         if (parts.host().wanted().isChanging(path)) {
             return Removal.NOTHING;
         }
+        return isSuperfluous(known, registered) ? null : Removal.NOTHING;
+    }
+
+    private boolean isSuperfluous(PublishedFile known, @Nullable FileEntry registered) {
         if (registered == null) {
-            return null;
+            return true;
         }
-        boolean isOther =
-                !registered.hasContentOf(known.entry()) || foreign.isOther(path, registered.sha256(), known.stamp());
+        boolean isOther = !registered.hasContentOf(known.entry())
+                || foreign.isOther(known.path(), registered.sha256(), known.stamp());
         // A wanted new content replaces this copy by a rename. Until then, this copy may be the last one.
-        return isOther && !parts.host().wanted().wants(registered) ? null : Removal.NOTHING;
+        return isOther && !parts.host().wanted().wants(registered);
     }
 
     /** A kept file that is being published. */

@@ -725,7 +725,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public void watchSwitches(Consumer<Switched> watcher) {
-        publisher.watch(watcher);
+        parts.watchers().add(watcher);
     }
 
     @Override

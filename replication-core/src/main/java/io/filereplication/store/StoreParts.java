@@ -8,9 +8,13 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
+import io.filereplication.store.LocalFiles.Switched;
 import io.filereplication.trash.Trash;
 import io.filereplication.trash.TrashLimits;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.locks.Lock;
+import java.util.function.Consumer;
 
 /** The shared parts of a {@link Store}. The lock {@code switching} is held while published names or the journal change. */
 record StoreParts(
@@ -26,7 +30,8 @@ record StoreParts(
         ForeignFiles foreign,
         FileHasher hasher,
         NodeLog log,
-        Lock switching) {
+        Lock switching,
+        List<Consumer<Switched>> watchers) {
 
     static StoreParts of(Disk disk, StoreHost host, Journal journal, NodeLog log, TrashLimits limits)
             throws StorageException {
@@ -48,7 +53,13 @@ record StoreParts(
                 new ForeignFiles(),
                 new FileHasher(host.scheduler(), host.clock()),
                 log,
-                switching);
+                switching,
+                new CopyOnWriteArrayList<>());
+    }
+
+    /** See {@link LocalFiles#watchSwitches}. Requires {@link #switching}. */
+    void announce(Switched effect) {
+        watchers.forEach(watcher -> watcher.accept(effect));
     }
 
     Trash trash() {

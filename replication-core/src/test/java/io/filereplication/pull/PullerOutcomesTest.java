@@ -56,6 +56,55 @@ class PullerOutcomesTest {
     }
 
     @Test
+    void aFileThatIsFoundAtItsPathIsReportedOnce() {
+        node.started().files.disk.place(PATH, CONTENT);
+        FileEntry entry = node.manifest.register(PATH, CONTENT, A);
+        node.run();
+        node.files.disk.moveToAnotherDisk();
+        node.puller.runCatchUp();
+        node.run();
+
+        node.assertHere(entry);
+        assertThat(node.heard)
+                .containsOnlyOnce("published " + entry.version())
+                .noneMatch(event -> event.startsWith("replaced"));
+    }
+
+    /** Leaves a node that has the file of {@link OneNode#PATH}, and wants only its own files. */
+    private FileEntry putOnPickyNode() {
+        node.close();
+        node = new OneNode(settings -> settings.filter((path, attributes) -> false));
+        node.started().files.disk.place(PATH, CONTENT);
+        FileEntry own = node.manifest.register(PATH, CONTENT, SELF);
+        node.run();
+        node.assertHere(own);
+        return own;
+    }
+
+    @Test
+    void aScanRemovesADamagedFileThatNoPullWouldRepair() throws Exception {
+        putOnPickyNode();
+        FileEntry excluded = node.manifest.register(PATH, CONTENT, A);
+        node.run();
+        node.files.disk.rot(PATH.value(), 0);
+        node.files.files().verify(excluded, 0);
+        node.puller.runCatchUp();
+        node.run();
+
+        node.assertNotHere(PATH);
+    }
+
+    @Test
+    void anExcludedFileThatCannotBeRemovedIsReported() {
+        putOnPickyNode();
+        node.files.disk.block(PATH.value()::equals);
+        node.manifest.register(PATH, content("newer"), A);
+        node.run();
+
+        assertThat(node.puller.undeleted()).get().asString().contains(PATH.value());
+    }
+
+    @Test
     void aMismatchEndsTheAttemptAndAsksNobodyElseInIt() {
         node.fetcher.once(
                 A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.CHECKSUM_MISMATCH, "x")));

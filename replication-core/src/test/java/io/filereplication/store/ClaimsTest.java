@@ -106,6 +106,21 @@ final class ClaimsTest {
     }
 
     @Test
+    void aRepeatedSwitchDoesNotReplaceAPromisedFileWithTheRottenOldOne() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        disk.rot("a", 0);
+        disk.settle();
+        apply(SECOND);
+        StoreFixture.publish(store, SECOND, TWO);
+        put(store, "a", ONE);
+
+        assertThat(disk.powerLosses(MemoryDisk.Loss.IN_ANY_ORDER)).isNotEmpty().allSatisfy(crashed -> {
+            fixture.open(crashed).close();
+            assertThat(crashed.bytes(Names.inKept(Names.of(FIRST)))).isEqualTo(ONE);
+        });
+    }
+
+    @Test
     void thePromiseOfAPublishedFileGetsItsOwnName() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         assertThat(disk.list(Names.KEPT)).as("a catch-up renames").isEmpty();
