@@ -494,9 +494,7 @@ final class Collector {
             waiting = losses.all()
                     .filter(file -> isMeant.test(file.entry().path()))
                     .toList();
-            waiting.forEach(file -> kept.claim(
-                    file.name(), now -> file.equals(now.removed()) ? now.withRemoved(file.discarded()) : now));
-            waiting.forEach(file -> journal.writeLater(file.discarded()));
+            losses.discard(isMeant);
             sizes = trash.empty(path, isMeant);
         } finally {
             collecting.unlock();

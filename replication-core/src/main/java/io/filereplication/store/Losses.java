@@ -188,6 +188,18 @@ final class Losses {
         return kept.all().map(Kept::removed).filter(file -> file != null && !journal.lists(file.entry()));
     }
 
+    /** Keeps the lost files of these paths out of the trash. That includes published ones, because a slow switch can publish a version after its loss. */
+    void discard(Predicate<FilePath> isMeant) {
+        kept.records()
+                .map(Kept::removed)
+                .filter(file -> file != null && isMeant.test(file.entry().path()))
+                .forEach(file -> {
+                    kept.claim(
+                            file.name(), now -> file.equals(now.removed()) ? now.withRemoved(file.discarded()) : now);
+                    journal.writeLater(file.discarded());
+                });
+    }
+
     private Stream<DeletedFile> waiting() {
         // The files of another history stay until an operator has decided.
         boolean isOff = trash.maxBytes() == 0 && journal.trusts(manifest);

@@ -9,12 +9,10 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
-import io.filereplication.StorageException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -86,17 +84,6 @@ class LaggingOwnerTest {
         }
     }
 
-    /** Runs {@code action} once, just before the first step of the disk that begins with {@code step}. */
-    private void before(String step, Runnable action) {
-        AtomicBoolean isDue = new AtomicBoolean(true);
-        node.files.disk.failWhen(StorageException.Kind.FAILED, next -> {
-            if (next.startsWith(step) && isDue.getAndSet(false)) {
-                action.run();
-            }
-            return false;
-        });
-    }
-
     @Test
     void aPutEndsAlthoughARemovalExaminedItsPathWhenItBeganToWait() {
         node.manifest.register(PATH, OLD, A);
@@ -105,26 +92,10 @@ class LaggingOwnerTest {
         node.manifest.delete(PATH);
         FileEntry again = node.manifest.register(PATH, OLD, A);
         List<CompletableFuture<FileEntry>> puts = new ArrayList<>();
-        before("delete first", () -> puts.add(node.puller.awaitPut(again)));
+        node.before("delete first", () -> puts.add(node.puller.awaitPut(again)));
         node.run();
 
         assertThat(puts).singleElement().matches(CompletableFuture::isDone);
-    }
-
-    @Test
-    void aVersionIsPublishedAfterAnEarlierOneHasTakenItsKeptFile() {
-        node.manifest.register(PATH, OLD, A);
-        node.run();
-        node.manifest.register(PATH, NEW, A);
-        List<FileEntry> later = new ArrayList<>();
-        node.fetcher.has(A, content("other"));
-        before("write .filereplication/journal", () -> {
-            node.manifest.change(List.of("other"), content("other"), A, List.of(PATH));
-            later.add(node.manifest.register(PATH, NEW, A));
-        });
-        node.run();
-
-        node.assertHere(later.get(0));
     }
 
     @Test

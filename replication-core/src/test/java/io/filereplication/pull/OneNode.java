@@ -6,6 +6,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.testing.WatchedStore;
@@ -19,6 +20,7 @@ import java.util.List;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -129,6 +131,17 @@ final class OneNode implements AutoCloseable {
 
     void advance(Duration duration) {
         scheduler.advance(duration);
+    }
+
+    /** Runs {@code action} once, just before the first step of the disk that begins with {@code step}. */
+    void before(String step, Runnable action) {
+        AtomicBoolean isDue = new AtomicBoolean(true);
+        files.disk.failWhen(StorageException.Kind.FAILED, next -> {
+            if (next.startsWith(step) && isDue.getAndSet(false)) {
+                action.run();
+            }
+            return false;
+        });
     }
 
     long count(String name) {

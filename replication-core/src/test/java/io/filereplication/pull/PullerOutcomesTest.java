@@ -70,6 +70,24 @@ class PullerOutcomesTest {
                 .noneMatch(event -> event.startsWith("replaced"));
     }
 
+    @Test
+    void aVersionIsPublishedAfterAnEarlierOneHasTakenItsKeptFile() {
+        byte[] other = content("other");
+        node.fetcher.has(A, CONTENT);
+        node.fetcher.has(A, other);
+        List<FileEntry> later = new ArrayList<>();
+        node.started().before("write .filereplication/journal", () -> {
+            node.manifest.change(List.of("other"), other, A, List.of(PATH));
+            later.add(node.manifest
+                    .change(List.of(PATH.value(), "last"), CONTENT, A, List.of())
+                    .get(0));
+        });
+        node.manifest.register(PATH, CONTENT, A);
+        node.run();
+
+        node.assertHere(later.get(0));
+    }
+
     /** Leaves a node that has the file of {@link OneNode#PATH}, and wants only its own files. */
     private FileEntry putOnPickyNode() {
         node.close();

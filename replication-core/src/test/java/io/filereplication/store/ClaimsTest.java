@@ -110,8 +110,8 @@ final class ClaimsTest {
         fixture.pull(store, "a", ONE, 1);
         disk.rot("a", 0);
         disk.settle();
-        apply(SECOND);
-        StoreFixture.publish(store, SECOND, TWO);
+        fixture.manifest.delete(A, 2);
+        store.remove(List.of(A));
         put(store, "a", ONE);
 
         assertThat(disk.powerLosses(MemoryDisk.Loss.IN_ANY_ORDER)).isNotEmpty().allSatisfy(crashed -> {
@@ -267,6 +267,19 @@ final class ClaimsTest {
         start();
 
         assertThat(trash()).containsExactly(FIRST);
+    }
+
+    @Test
+    void aLostVersionThatHasItsPathWhileTheTrashIsEmptiedNeverGetsThere() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        apply(SECOND);
+        store.emptyTrash("a", Duration.ZERO);
+        StoreFixture.publish(store, SECOND, TWO);
+        assertThat(trash()).isEmpty();
+
+        disk = disk.losePower();
+        start();
+        assertThat(trash()).isEmpty();
     }
 
     @Test
