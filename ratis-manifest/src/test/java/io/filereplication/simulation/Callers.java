@@ -659,7 +659,7 @@ final class Callers {
     /** The number has changed if the manifest has, also across a restart. */
     private void requireNewSwitch(SimulatedNode node) {
         Switched now = new Switched(
-                running(node).calls().api().lastSwitch(), world.log().head().entries());
+                running(node).calls().api().lastSwitch(), running(node).apply().entries());
         Switched before = switches.put(node, now);
         if (before != null
                 && before.number() == now.number()
