@@ -53,8 +53,8 @@ final class ApplicationGroups implements StateMachine.Registry {
         this.options = options;
     }
 
-    /** Opens the files of the groups that the server will start with. Ratis may load a file group before the application's group. */
-    synchronized void openStored() throws IOException {
+    /** Opens the files of the groups that the server will start with, because Ratis may load a file group before the application's group. */
+    synchronized ApplicationGroups start() throws IOException {
         if (first != null) {
             prepared.put(first, open(first));
         }
@@ -63,6 +63,8 @@ final class ApplicationGroups implements StateMachine.Registry {
                 prepared.put(id, open(id));
             }
         }
+        table.scheduler().executeAfter(INTERVAL, this::stopRemoved);
+        return this;
     }
 
     @Override
@@ -110,21 +112,15 @@ final class ApplicationGroups implements StateMachine.Registry {
         return own;
     }
 
-    /** Stops the files of each group that the server removes from now on, until the plugin is closed. */
-    void watch(RaftServer server) {
-        table.scheduler().executeAfter(INTERVAL, () -> {
-            try {
-                stopRemoved(server);
-            } finally {
-                watch(server);
-            }
-        });
-    }
-
-    private synchronized void stopRemoved(RaftServer server) {
-        Set<RaftGroupId> removed = new HashSet<>(withFiles);
-        server.getGroupIds().forEach(removed::remove);
-        removed.forEach(this::stop);
+    /** Stops the files of each group that the server has removed. Repeats until the plugin is closed. */
+    private synchronized void stopRemoved() {
+        table.scheduler().executeAfter(INTERVAL, this::stopRemoved);
+        RaftServer server = table.server().started();
+        if (server != null) {
+            Set<RaftGroupId> removed = new HashSet<>(withFiles);
+            server.getGroupIds().forEach(removed::remove);
+            removed.forEach(this::stop);
+        }
     }
 
     private void stop(RaftGroupId id) {

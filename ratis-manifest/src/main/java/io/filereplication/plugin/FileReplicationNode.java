@@ -382,13 +382,9 @@ public final class FileReplicationNode implements AutoCloseable {
             RaftProperties settings = serverProperties(listening, raft);
             NodeChecks.portsAreFree(listening, settings, parameters);
             NodeChecks.hasNoForeignGroup(raft, members.getGroupId(), settings);
-            Parameters own = OwnedServer.ownParameters(parameters);
             Enrollment enrollment = new Enrollment(self, members, joins, bootstrapTimeout, raft.resolve("joining"));
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
-                    .setServerId(self.getId())
                     .setClusterName(clusterName)
-                    .setProperties(settings)
-                    .setParameters(own)
                     .setEnrollment(enrollment)
                     .addGroup(GroupSettings.of(members.getGroupId(), storage)
                             .withFilter(filter)
@@ -396,7 +392,7 @@ public final class FileReplicationNode implements AutoCloseable {
                             .withEvents(events)
                             .withResolver(resolver)
                             .withAddresses(known));
-            if (NodeChecks.isOnGrpc(settings, own)) {
+            if (NodeChecks.isOnGrpc(settings, parameters)) {
                 builder.shipSnapshots();
             }
             if (usesSecretTls) {
@@ -405,17 +401,14 @@ public final class FileReplicationNode implements AutoCloseable {
             if (secrets != null) {
                 builder.setSecrets(secrets);
             }
-            FileReplicationPlugin plugin = builder.buildForServer();
             RaftServer.Builder server = RaftServer.newBuilder()
-                    .setServerId(self.getId())
                     .setGroup(enrollment.groupOfServer())
-                    .setProperties(settings)
-                    .setParameters(own)
-                    .setStateMachineRegistry(plugin.registry())
                     .setOption(RaftStorage.StartupOption.RECOVER);
             RaftGroupId id = members.getGroupId();
-            return new FileReplicationNode(
-                    listening, known, id, new OwnedServer(self.getId() + "@" + id, plugin, server::build));
+            String name = self.getId() + "@" + id;
+            OwnedServer owned = new OwnedServer(
+                    name, self.getId(), settings, parameters, builder, server, FileReplicationPlugin::registry);
+            return new FileReplicationNode(listening, known, id, owned);
         }
 
         /** Reports what {@link #recover()} would begin with, and changes nothing. Has the same requirements. */

@@ -636,15 +636,6 @@ public final class FileReplicationPlugin implements AutoCloseable {
             return secrets != null;
         }
 
-        /** Like {@link #build()}, with the exception that the builder of a server throws. */
-        FileReplicationPlugin buildForServer() throws IOException {
-            try {
-                return build();
-            } catch (StorageException e) {
-                throw new IOException(e.getMessage(), e);
-            }
-        }
-
         private static List<ServerInterceptor> interceptors(
                 GroupTable groups,
                 AddressBook addresses,

@@ -37,11 +37,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class FileReplicationServer implements AutoCloseable {
     private final OwnedServer owned;
-    private final ApplicationGroups groups;
 
-    private FileReplicationServer(OwnedServer owned, ApplicationGroups groups) {
+    private FileReplicationServer(OwnedServer owned) {
         this.owned = owned;
-        this.groups = groups;
     }
 
     /** Throws {@link IllegalStateException} if the class path has a version of Ratis that is too old. */
@@ -57,7 +55,7 @@ public final class FileReplicationServer implements AutoCloseable {
      * @throws IllegalStateException after {@link #close()}
      */
     public void start() throws IOException {
-        owned.start(() -> {}, () -> groups.watch(owned.server()));
+        owned.start(() -> {}, () -> {});
     }
 
     /** The files beside one of the application's groups. Short for {@code group(id).files()}. */
@@ -97,12 +95,11 @@ public final class FileReplicationServer implements AutoCloseable {
 
     /** Has the methods of {@link RaftServer.Builder}, and {@link #setFiles}. Not thread-safe. */
     public static final class Builder {
+        private final RaftServer.Builder server = RaftServer.newBuilder().setOption(StartupOption.RECOVER);
         private @Nullable RaftPeerId id;
-        private @Nullable RaftGroup group;
+        private @Nullable RaftGroupId first;
         private @Nullable StateMachine stateMachine;
         private StateMachine.@Nullable Registry registry;
-        private StartupOption option = StartupOption.RECOVER;
-        private @Nullable ThreadGroup threadGroup;
         private @Nullable RaftProperties properties;
         private Parameters parameters = new Parameters();
         private @Nullable Path directory;
@@ -121,7 +118,8 @@ public final class FileReplicationServer implements AutoCloseable {
 
         /** The application's group. A server that will be added to a running group gets the group without peers. */
         public Builder setGroup(RaftGroup members) {
-            group = Objects.requireNonNull(members, "group");
+            server.setGroup(Objects.requireNonNull(members, "group"));
+            first = members.getGroupId().equals(RaftGroupId.emptyGroupId()) ? null : members.getGroupId();
             return this;
         }
 
@@ -143,13 +141,13 @@ public final class FileReplicationServer implements AutoCloseable {
          * directory. With several, pass {@code FORMAT} at the first start only: a group that is missing may be on a disk that is not mounted.
          */
         public Builder setOption(StartupOption startup) {
-            option = Objects.requireNonNull(startup, "option");
+            server.setOption(Objects.requireNonNull(startup, "option"));
             return this;
         }
 
         /** The parent of Ratis's threads. */
         public Builder setThreadGroup(ThreadGroup threads) {
-            threadGroup = Objects.requireNonNull(threads, "threadGroup");
+            server.setThreadGroup(Objects.requireNonNull(threads, "threadGroup"));
             return this;
         }
 
@@ -224,34 +222,22 @@ public final class FileReplicationServer implements AutoCloseable {
         public FileReplicationServer build() throws IOException {
             RaftPeerId self = FileReplicationPlugin.Builder.given("the server's id: setServerId", id);
             Path home = FileReplicationPlugin.Builder.given("a directory and a port: setFiles", directory);
-            RaftGroupId first =
-                    group == null || group.getGroupId().equals(RaftGroupId.emptyGroupId()) ? null : group.getGroupId();
             StateMachine.Registry machines = registry != null ? registry : onlyFor(first);
             RaftProperties settings = serverProperties();
-            Parameters own = OwnedServer.ownParameters(parameters);
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder();
             pluginOptions.accept(followsMembers ? builder.followMembers() : builder);
             if (!builder.hasSecrets()) {
                 builder.setSecrets(secrets(home.resolve("secret")));
             }
-            FileReplicationPlugin plugin = builder.setServerId(self)
-                    .setProperties(settings)
-                    .setParameters(own)
-                    .buildForServer();
-            ApplicationGroups groups = new ApplicationGroups(plugin, home, first, machines, groupOptions);
-            RaftServer.Builder server = RaftServer.newBuilder()
-                    .setServerId(self)
-                    .setGroup(group)
-                    .setOption(option)
-                    .setThreadGroup(threadGroup)
-                    .setProperties(settings)
-                    .setParameters(own)
-                    .setStateMachineRegistry(plugin.registry(groups));
-            OwnedServer owned = new OwnedServer(self.toString(), plugin, () -> {
-                groups.openStored();
-                return server.build();
-            });
-            return new FileReplicationServer(owned, groups);
+            return new FileReplicationServer(new OwnedServer(
+                    self.toString(),
+                    self,
+                    settings,
+                    parameters,
+                    builder,
+                    server,
+                    plugin -> plugin.registry(
+                            new ApplicationGroups(plugin, home, first, machines, groupOptions).start())));
         }
 
         /** Ratis would also give the state machine each group that it finds on the disk. */

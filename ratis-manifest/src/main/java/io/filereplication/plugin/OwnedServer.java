@@ -1,5 +1,6 @@
 package io.filereplication.plugin;
 
+import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
@@ -10,12 +11,14 @@ import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.util.ExitUtils;
 import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.function.CheckedFunction;
 import org.apache.ratis.util.function.CheckedRunnable;
-import org.apache.ratis.util.function.CheckedSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -33,13 +36,29 @@ final class OwnedServer {
     private boolean isStarted;
     private boolean isClosed;
 
-    /** Builds the server, and closes the plugin if that fails. {@code name} is the prefix of log lines. */
-    OwnedServer(String name, FileReplicationPlugin plugin, CheckedSupplier<RaftServer, IOException> build)
+    /** Builds the plugin and then the server, with the same id, properties and parameters. {@code name} is the prefix of log lines. */
+    OwnedServer(
+            String name,
+            RaftPeerId id,
+            RaftProperties properties,
+            Parameters parameters,
+            FileReplicationPlugin.Builder files,
+            RaftServer.Builder raft,
+            CheckedFunction<FileReplicationPlugin, StateMachine.Registry, IOException> registry)
             throws IOException {
         this.name = name;
-        this.plugin = plugin;
+        Parameters own = ownParameters(parameters);
         try {
-            server = build.get();
+            plugin = files.setServerId(id)
+                    .setProperties(properties)
+                    .setParameters(own)
+                    .build();
+        } catch (StorageException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+        try {
+            raft.setServerId(id).setProperties(properties).setParameters(own);
+            server = raft.setStateMachineRegistry(registry.apply(plugin)).build();
         } catch (IOException | RuntimeException | Error e) {
             plugin.close();
             throw e;
@@ -51,9 +70,8 @@ final class OwnedServer {
         RaftProperties own = new RaftProperties(given);
         if (own.get(RaftConfigKeys.DataStream.TYPE_KEY) == null) {
             RaftConfigKeys.DataStream.setType(own, SupportedDataStreamType.NETTY);
-            // For each closed connection, a global timer keeps the server in the heap for this period, by default for
-            // 10 min.
-            // Only an application that writes to the data stream needs the period.
+            // A global timer keeps the server in the heap for this period after each closed connection.
+            // Only an application that writes to the data stream needs the default of ten minutes.
             own.setIfUnset(NettyConfigKeys.DataStream.Server.CHANNEL_INACTIVE_GRACE_PERIOD_KEY, "1s");
         }
         own.setIfUnset(RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, "false");
@@ -61,7 +79,7 @@ final class OwnedServer {
     }
 
     /** Returns parameters that the plugin can add to, while the caller's stay as they are. Ratis has no way to copy parameters. */
-    static Parameters ownParameters(Parameters given) {
+    private static Parameters ownParameters(Parameters given) {
         return new Parameters() {
             @Override
             @SuppressWarnings("NullAway") // Ratis uses null for "not set".

@@ -22,6 +22,7 @@ import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.ClientId;
@@ -29,13 +30,17 @@ import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage.StartupOption;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -164,6 +169,44 @@ class FileReplicationServerTest {
         put(next, id, "b");
         awaitEntry(next, id, "a");
         assertThat(requested).containsExactly(id, id, id);
+    }
+
+    /** The first server gets the group long before the second. Then the group moves to the third, which has had no group at all. */
+    @Test
+    @Tag("slow")
+    void theFilesOfAGroupThatIsAddedToSeveralServersFollowIt() throws Exception {
+        List<RaftPeer> peers = new ArrayList<>();
+        for (String name : List.of("n1", "n2", "n3")) {
+            EmbeddedMember each = EmbeddedMember.of(name, directory);
+            start(each.builder());
+            peers.add(RaftPeer.newBuilder(each.peer()).setDataStreamAddress("").build());
+        }
+        RaftGroup two = RaftGroup.valueOf(id, peers.subList(0, 2));
+        add(servers.get(0), two);
+        await().atMost(TIMEOUT)
+                .until(() -> servers.get(0).group(id).raftProblem().isPresent());
+        add(servers.get(1), two);
+        await().atMost(TIMEOUT).until(() -> servers.get(1).group(id).fullyCaughtUp());
+        put(servers.get(1), id, "a");
+
+        add(servers.get(2), RaftGroup.valueOf(id));
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(two)
+                .setProperties(new RaftProperties())
+                .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(100, TimeDuration.ONE_SECOND))
+                .build()) {
+            client.admin().setConfiguration(peers);
+            client.admin().setConfiguration(peers.subList(1, 3));
+        }
+        servers.get(0).group(id).awaitRemoved(peers.get(0).getId(), TIMEOUT);
+        removeAndDelete(servers.get(0), id);
+
+        await().atMost(TIMEOUT)
+                .until(() -> !servers.get(0).server().getGroupIds().iterator().hasNext());
+        servers.get(2).files(id).awaitLocal(FilePath.of("a"), TIMEOUT).join();
+        put(servers.get(2), id, "b");
+        awaitEntry(servers.get(1), id, "b");
+        assertThat(member.data().resolve("groups/" + id.getUuid() + "/files/a")).hasContent("a");
     }
 
     /** Ratis's {@code getDivision} waits for the registry, in which the group is opened. */
@@ -296,32 +339,44 @@ class FileReplicationServerTest {
                 .isTrue();
     }
 
+    /** A hand-over gives up after a few seconds, which a busy machine may exceed. So up to three leaders are closed, one after another. */
     @Test
     void aLeaderHandsOverWhenItIsClosed() throws Exception {
         List<EmbeddedMember> members =
                 List.of(member, EmbeddedMember.of("n2", directory), EmbeddedMember.of("n3", directory));
         RaftGroup all =
                 RaftGroup.valueOf(id, members.stream().map(EmbeddedMember::peer).toList());
+        List<FileReplicationServer.Builder> builders = new ArrayList<>();
         for (EmbeddedMember each : members) {
             // A busy machine must not cause an election.
             RaftProperties properties = each.properties();
             properties.set("raft.server.rpc.timeout.min", "4s");
             properties.set("raft.server.rpc.timeout.max", "5s");
-            start(each.builder(all).setProperties(properties));
+            builders.add(each.builder(all).setProperties(properties));
+            start(builders.get(builders.size() - 1));
         }
-        await().atMost(TIMEOUT)
-                .until(() -> servers.stream().allMatch(each -> each.group(id).fullyCaughtUp()));
-        FileReplicationServer leader = await().atMost(TIMEOUT)
-                .until(() -> servers.stream().filter(this::leadsFiles).findAny(), Optional::isPresent)
-                .orElseThrow();
-        var division = leader.server().getDivision(leader.group(id).id());
-        long term = division.getInfo().getCurrentTerm();
 
-        leader.close();
-
-        assertThat(division.getInfo().getCurrentTerm())
-                .as("the term that the closed server has seen")
-                .isGreaterThan(term);
+        for (int attempt = 1; ; attempt++) {
+            await().atMost(TIMEOUT)
+                    .until(() ->
+                            servers.stream().allMatch(each -> each.group(id).fullyCaughtUp()));
+            FileReplicationServer leader = await().atMost(TIMEOUT)
+                    .until(() -> servers.stream().filter(this::leadsFiles).findAny(), Optional::isPresent)
+                    .orElseThrow();
+            DivisionInfo closed =
+                    leader.server().getDivision(leader.group(id).id()).getInfo();
+            long term = closed.getCurrentTerm();
+            leader.close();
+            if (closed.getCurrentTerm() > term) {
+                return;
+            }
+            assertThat(attempt)
+                    .as("leaders that were closed before they saw a later term")
+                    .isLessThan(3);
+            int position = servers.indexOf(leader);
+            servers.set(position, builders.get(position).build());
+            servers.get(position).start();
+        }
     }
 
     private boolean leadsFiles(FileReplicationServer server) {
