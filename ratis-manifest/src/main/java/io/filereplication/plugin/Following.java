@@ -111,9 +111,10 @@ final class Following {
         return peers.stream().map(RaftIds::nodeId).sorted().toList();
     }
 
-    /** The members that the file group follows. Empty if it does not follow, or the application's leader does not reply. Blocks. */
+    /** The members that the file group follows; the last known ones while the application has no leader. Empty if it does not follow. Blocks. */
     Optional<Members> followed() throws InterruptedException {
-        return follows ? application.request(files.last()) : Optional.empty();
+        Members members = follows ? application.request(files.last()).orElseGet(application::last) : null;
+        return Optional.ofNullable(members).filter(known -> !known.voters().isEmpty());
     }
 
     /** See {@link ReplicatedGroup#awaitRemoved}. */
@@ -164,7 +165,7 @@ final class Following {
 
     /** Makes the next change. Returns the reasons why members cannot be changed, or an empty string. */
     private String step() throws InterruptedException {
-        Members wanted = followed().orElse(null);
+        Members wanted = application.request(files.last()).orElse(null);
         if (wanted == null) {
             return "No leader of the application's group confirms its members: start the servers that are down";
         }
@@ -229,6 +230,10 @@ final class Following {
         obstacle = reason;
         try {
             refresh();
+            if (!application.last().isSame(wanted)) {
+                // This server may only be behind in the application's log, and each new step would end a round.
+                var unused = application.request(present);
+            }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -24,6 +24,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.function.UnaryOperator;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -79,6 +80,7 @@ final class GroupBeside {
     private final RaftGroupId ofApplication;
     private final RaftGroupId id;
     private final GroupContext context;
+    private final UnaryOperator<RaftPeer> where;
     private final Scheduler time;
     private volatile Optional<Problem> problem = Optional.empty();
     /** True while the elections of this node are paused. Only {@link #step} uses this field. */
@@ -119,8 +121,10 @@ final class GroupBeside {
         record Wait(String reason) implements Decision {}
     }
 
-    /** Call this before the server has the application's group. */
-    GroupBeside(RaftGroupId ofApplication, GroupContext context) throws StorageException {
+    /** Call this before the server has the application's group. {@code where} returns a peer with the addresses that this node uses for it. */
+    GroupBeside(RaftGroupId ofApplication, GroupContext context, UnaryOperator<RaftPeer> where)
+            throws StorageException {
+        this.where = where;
         this.ofApplication = ofApplication;
         this.id = context.settings().group();
         this.context = context;
@@ -311,14 +315,9 @@ final class GroupBeside {
         List<RaftPeer> members = new ArrayList<>();
         for (RaftPeer member : Members.of(configuration).all()) {
             // A configuration that is older than the plugin has no data stream addresses.
-            RaftPeer named = context.settings().addresses().stream()
-                    .filter(moved -> moved.getId().equals(member.getId()))
-                    .findFirst()
-                    .orElse(member);
+            RaftPeer named = where.apply(member);
             String address = addresses.addressOf(named);
-            members.add(RaftPeer.newBuilder(member)
-                    .setClientAddress(named.getClientAddress())
-                    .setAdminAddress(named.getAdminAddress())
+            members.add(RaftPeer.newBuilder(named)
                     .setDataStreamAddress(address == null ? member.getDataStreamAddress() : address)
                     .build());
         }

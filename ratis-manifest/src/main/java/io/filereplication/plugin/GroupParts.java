@@ -124,7 +124,7 @@ final class GroupParts implements AutoCloseable {
                 stateMachine,
                 store,
                 enrollment,
-                beside == null ? null : new GroupBeside(beside, context),
+                beside,
                 () -> lifecycle().onStandingChecked());
         leadership = new GroupLeadership(context, manifest, raft);
         files = new GroupFiles(context, pull, manifest, store, raft);

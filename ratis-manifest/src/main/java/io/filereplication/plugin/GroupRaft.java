@@ -33,6 +33,7 @@ import java.util.UUID;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -61,7 +62,7 @@ final class GroupRaft {
     /**
      * @param stateMachine null if the application's own state machine contains the manifest
      * @param enrollment null in an application's own server
-     * @param beside null unless this group gets the members of an application's group
+     * @param ofApplication the application's group whose members this group gets, or null
      * @param onStandingChecked called after each check of this node's standing; must not block
      */
     GroupRaft(
@@ -70,17 +71,17 @@ final class GroupRaft {
             @Nullable ManifestStateMachine stateMachine,
             LocalFiles store,
             @Nullable Enrollment enrollment,
-            @Nullable GroupBeside beside,
+            @Nullable RaftGroupId ofApplication,
             Runnable onStandingChecked)
             throws StorageException {
         this.context = context;
         this.enrollment = enrollment;
-        this.beside = beside;
         this.manifest = manifest;
         SharedParts node = context.node();
         GroupSettings settings = context.settings();
         NodeId self = context.self();
         members = new RaftMembership(context::division, settings.addresses());
+        beside = ofApplication == null ? null : new GroupBeside(ofApplication, context, members::where);
         Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(

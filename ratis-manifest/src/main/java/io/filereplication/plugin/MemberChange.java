@@ -396,6 +396,8 @@ public final class MemberChange {
         private boolean isSent;
         /** True if the deadline has ended a count of the copies. */
         private boolean isCountCutShort;
+        /** The voters under which this attempt has ended the round. Each further end would expire the running puts. */
+        private List<RaftPeer> votersOfRound = List.of();
 
         Attempt(String notDone, Deadline deadline) {
             this.notDone = notDone;
@@ -462,7 +464,8 @@ public final class MemberChange {
 
         /** Returns false if the voters have changed meanwhile. */
         private boolean awaitFiles(Members now, Members next) throws MemberChangeException, InterruptedException {
-            long index = write(group::endRound, now);
+            long index = write(now.voters().equals(votersOfRound) ? group::writeEntry : group::endRound, now);
+            votersOfRound = now.voters();
             String reason = null;
             while (members().voters().equals(now.voters())) {
                 Optional<String> obstacle = missingCopies(now, next, index);

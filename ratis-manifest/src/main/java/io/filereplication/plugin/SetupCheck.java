@@ -16,7 +16,6 @@ import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
@@ -403,16 +402,12 @@ final class SetupCheck {
 
     /** The addresses in the settings of {@code files} take precedence over those in the group's configuration. */
     private void checkAddresses(RaftServer server, RaftGroup group, @Nullable GroupParts files, Findings findings) {
-        Collection<RaftPeer> ofSettings =
-                files == null ? List.of() : files.context().settings().addresses();
         Map<String, RaftPeerId> owners = new HashMap<>();
         List<RaftPeerId> othersWithout = new ArrayList<>();
         for (RaftPeer configured : group.getPeers()) {
             RaftPeerId id = configured.getId();
-            RaftPeer member = ofSettings.stream()
-                    .filter(peer -> peer.getId().equals(id))
-                    .findFirst()
-                    .orElse(configured);
+            RaftPeer member =
+                    files == null ? configured : files.raft().members().where(configured);
             String address = addresses.addressOf(member);
             boolean isSelf = id.equals(server.getId());
             if (isSelf && files != null) {

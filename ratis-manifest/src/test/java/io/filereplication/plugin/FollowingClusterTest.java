@@ -55,6 +55,8 @@ class FollowingClusterTest {
     private final Server n2 = new Server("n2");
     private final Server n3 = new Server("n3");
     private boolean follows = true;
+    /** The addresses that take precedence over those in the configuration. */
+    private List<RaftPeer> addresses = List.of();
 
     private final class Server {
         final RaftPeer peer;
@@ -88,6 +90,7 @@ class FollowingClusterTest {
                     .setProperties(properties())
                     .setStateMachine(new BaseStateMachine())
                     .setFiles(home(), FreePorts.next())
+                    .configureGroups(settings -> settings.withAddresses(addresses))
                     .configurePlugin(plugin -> plugin.setSecrets(ClusterSecrets.of(
                             "k1", "0123456789abcdefghijklmnopqrstuv".getBytes(StandardCharsets.US_ASCII))));
             server = (follows ? builder : builder.followMembers(false)).build();
@@ -205,6 +208,46 @@ class FollowingClusterTest {
                 .isInstanceOfSatisfying(
                         MemberChangeException.class, e -> assertThat(e.kind()).isEqualTo(Kind.INVALID))
                 .hasMessageContaining("setConfiguration");
+    }
+
+    @Test
+    void aContradictingChangeIsRejectedWhileTheApplicationHasNoLeader() throws Exception {
+        n1.start(n1.peer);
+        n1.put("a");
+        assertThatThrownBy(() -> n1.group().changeMembers().add(n2.peer, Duration.ZERO))
+                .hasMessageContaining("setConfiguration");
+
+        n1.server.server().getDivision(id).close();
+
+        assertThatThrownBy(() -> n1.group().changeMembers().add(n2.peer, Duration.ZERO))
+                .hasMessageContaining("setConfiguration");
+    }
+
+    /** Ratis stores no new address for an id, and uses the first one that it gets for all groups of the server. */
+    @Test
+    @Tag("slow")
+    void aServerMovesUnderItsIdIfEveryMemberGetsTheAddress() throws Exception {
+        n1.start(n1.peer, n2.peer);
+        n2.start(n1.peer, n2.peer);
+        n1.put("a");
+        n2.put("b");
+        stop();
+
+        Server moved = new Server("n2");
+        addresses = List.of(n1.peer, moved.peer);
+        n1.start(n1.peer, moved.peer);
+        moved.start(n1.peer, moved.peer);
+        n1.put("c");
+        moved.awaitFile("c");
+
+        addresses = List.of();
+        n3.start();
+        setVoters(n1, moved, n3);
+        n3.awaitMembers(List.of(n1.peer, moved.peer, n3.peer), List.of());
+        assertThat(n3.group().peers(RaftPeerRole.FOLLOWER))
+                .extracting(RaftPeer::getAddress)
+                .contains(moved.peer.getAddress());
+        n3.awaitFile("a");
     }
 
     @Test

@@ -95,7 +95,7 @@ class GroupBesideTest {
         RaftServerConfigKeys.setStorageDir(properties, List.of(raft.toFile()));
         Path current = Files.createDirectories(raft.resolve(id.getUuid() + "/current"));
         Files.writeString(current.resolve("raft-meta"), "term=3\nvotedFor=n2\n");
-        Files.writeString(current.resolve("bootstrap-members"), "n1 n2");
+        Files.writeString(current.resolve("raft-meta.bootstrap"), "n1 n2");
 
         GroupBeside.hideIfEmpty(id, properties);
         GroupBeside.unhide(id, properties);

@@ -318,6 +318,16 @@ final class MemberChangeTest {
         assertThat(group.done).containsExactly("end of round", "voters [a, b]");
     }
 
+    /** Ratis may reject a change for hours, and each end of a round expires the running puts. */
+    @Test
+    void aRepeatedRequestEndsNoFurtherRound() throws Exception {
+        group.rejections = 3;
+
+        add();
+
+        assertThat(group.done).containsExactly("end of round", "voters [a, b, c, d]");
+    }
+
     @Test
     void aVoterIsRemovedWhenTheOthersHaveTheFiles() throws Exception {
         lacks("a");
