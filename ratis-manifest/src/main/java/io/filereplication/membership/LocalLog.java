@@ -164,6 +164,11 @@ final class LocalLog {
                 .collect(Collectors.toSet());
     }
 
+    /** The members that get this log's entries, sorted. During a change of members, those of the previous configuration do too. */
+    Set<NodeId> receivers() {
+        return RaftMembership.membersOf(division.getRaftConf());
+    }
+
     /** Returns true if this node can elect itself. */
     boolean isOnlyVoter() {
         RaftConfiguration configuration = division.getRaftConf();

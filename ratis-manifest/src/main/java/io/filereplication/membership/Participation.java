@@ -221,9 +221,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     List<NodeId> withoutManifest() {
         LocalLog log = state.log();
         return awaitsFirstEntry() && log != null && log.hadApplicationData()
-                ? log.members().stream()
+                ? log.receivers().stream()
                         .filter(id -> !id.equals(self) && !withManifest.contains(id))
-                        .sorted()
                         .toList()
                 : List.of();
     }

@@ -82,7 +82,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
                         >= served.getRaftConf().getLogEntryIndex();
     }
 
-    private static Set<NodeId> membersOf(RaftConfiguration configuration) {
+    static Set<NodeId> membersOf(RaftConfiguration configuration) {
         Set<NodeId> members = new TreeSet<>();
         configuration.getAllPeers(RaftPeerRole.FOLLOWER).forEach(peer -> members.add(RaftIds.nodeId(peer)));
         configuration.getAllPeers(RaftPeerRole.LISTENER).forEach(peer -> members.add(RaftIds.nodeId(peer)));

@@ -25,6 +25,7 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
+import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -62,6 +63,10 @@ final class ParticipationTest {
     private NodeStatusProto.@Nullable Builder response;
 
     private List<RaftPeer> voters = List.of(N1, N2);
+    /** The old side of a joint configuration. */
+    private List<RaftPeer> formerVoters = List.of();
+
+    private boolean isOfApplication;
     private boolean isEstablished;
     private boolean hasLeader;
     private boolean isLeaderReady;
@@ -117,7 +122,7 @@ final class ParticipationTest {
                                 ? CompletableFuture.failedFuture(new IOException("down"))
                                 : CompletableFuture.completedFuture(
                                         response.build().toByteString())),
-                false);
+                isOfApplication);
         node.start();
     }
 
@@ -190,6 +195,24 @@ final class ParticipationTest {
         response.setAbstains(true);
         assertThat(passes(Rpc.Type.VOTE)).isFalse();
         assertThat(passes(Rpc.Type.REPLICATION)).isTrue();
+    }
+
+    /** The old side gets the entry too, and the change of members cannot end without its majority. */
+    @Test
+    void theFirstEntryInAnApplicationsGroupWaitsForBothSidesOfAJointConfiguration() {
+        enrollment = null;
+        isOfApplication = true;
+        isLeaderReady = true;
+        voters = List.of(N1);
+        formerVoters = List.of(N1, N2);
+        start(0);
+        check();
+
+        assertThat(node.withoutManifest()).containsExactly(OTHER);
+        assertThat(node.mayWrite()).isFalse();
+
+        formerVoters = List.of();
+        assertThat(node.mayWrite()).isTrue();
     }
 
     @Test
@@ -479,7 +502,8 @@ final class ParticipationTest {
         RaftConfiguration configuration = fake(RaftConfiguration.class, (method, arguments) -> switch (method) {
             case "getLogEntryIndex" -> -1L;
             case "getCurrentPeers" -> arguments[0] == RaftPeerRole.FOLLOWER ? voters : List.of();
-            default -> voters;
+            default ->
+                Stream.concat(voters.stream(), formerVoters.stream()).distinct().toList();
         });
         RaftStorage storage = fake(
                 RaftStorage.class,
