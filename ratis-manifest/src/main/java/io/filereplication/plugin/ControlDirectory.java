@@ -55,17 +55,19 @@ final class ControlDirectory {
             DurableFiles.LOCAL.replace(
                     file,
                     ".new",
-                    out -> describe(context).store(out, "A recovery of this member reads this file. Do not edit it."));
+                    out -> describe(directory, context)
+                            .store(out, "A recovery of this member reads this file. Do not edit it."));
         } catch (IOException e) {
             context.log().warn(LOG, "cannot write {}: {}", file, Reasons.of(e));
         }
         return Optional.of(server);
     }
 
-    private static Properties describe(GroupContext context) {
+    private static Properties describe(Path directory, GroupContext context) throws IOException {
         GroupSettings settings = context.settings();
         RaftProperties ofServer = context.node().properties();
         Properties description = new Properties();
+        description.setProperty("directory", directory.toRealPath().toString());
         description.setProperty("node.id", context.self().value());
         description.setProperty("node.group", settings.group().getUuid().toString());
         description.setProperty(

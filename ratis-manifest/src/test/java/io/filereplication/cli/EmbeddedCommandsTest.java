@@ -143,6 +143,25 @@ class EmbeddedCommandsTest {
     }
 
     @Test
+    void aDirectoryThatWasCopiedOrMovedNeedsItsPaths() throws Exception {
+        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
+        start(n1, n1.builder(RaftGroup.valueOf(id, n1.peer())));
+        put(n1, "a");
+        stop();
+        EmbeddedMember copy = EmbeddedMember.of("copy", directory);
+        Files.copy(n1.data().resolve("control.properties"), copy.data().resolve("control.properties"));
+        assertThat(fr(copy, "member", "recover", "--force").err()).contains("was written in", "--files and --raft");
+
+        Path home = Files.move(n1.data().getParent(), directory.resolve("moved"));
+        EmbeddedMember moved = new EmbeddedMember(n1.peer(), home.resolve("data"), home.resolve("raft"));
+        assertThat(fr(moved, "member", "recover", "--raft", moved.raft()).err()).contains("was written in");
+        assertThat(fr(moved, "member", "recover", "--raft", moved.raft(), "--files", home.resolve("data/files"))
+                        .succeeds()
+                        .out())
+                .contains("files       1");
+    }
+
+    @Test
     void aSurvivorWithoutItsLogNeedsItsAddress() throws Exception {
         EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
         RaftGroup group = RaftGroup.valueOf(id, n1.peer());

@@ -66,7 +66,7 @@ public final class RecoverCommand implements Callable<Integer> {
     }
 
     @Override
-    public Integer call() throws CommandFailure {
+    public Integer call() throws CommandFailure, IOException {
         Arguments.requireUtf8Locale();
         Map<String, String> values = options.values();
         Path description = options.directory().resolve(DESCRIPTION);
@@ -81,6 +81,12 @@ public final class RecoverCommand implements Callable<Integer> {
             ofOthers = "their Raft directories";
         } else {
             Map<String, String> embedded = NodeProperties.read(description);
+            Path written = Path.of(embedded.getOrDefault("directory", ""), DESCRIPTION);
+            if (!(Files.exists(written) && Files.isSameFile(written, description))
+                    && !(values.containsKey(NodeKeys.FILES) && values.containsKey(NodeKeys.RAFT))) {
+                throw ExitCode.USAGE.because(description + " was written in " + written.getParent()
+                        + ", so its paths may be another member's: name the directories with --files and --raft");
+            }
             embedded.putAll(values);
             id = NodeKeys.value(embedded, NodeKeys.ID);
             report = recoverEmbedded(id, embedded);
