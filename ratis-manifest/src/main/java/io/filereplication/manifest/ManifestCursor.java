@@ -6,7 +6,6 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Queue;
 import java.util.TreeMap;
@@ -14,8 +13,8 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lists the entries as they are at one log index, while later log entries are applied. The cursor ignores newer entries, and the apply
- * thread passes it each entry before replacing or deleting that entry.
+ * Reads the entries as they are at one log index, for a listing or a snapshot, while later log entries are applied. The cursor ignores
+ * newer entries, and the apply thread passes it each entry before replacing or deleting that entry.
  *
  * <p>Used by one thread, except for {@link #overwrites}.
  */
@@ -25,7 +24,9 @@ final class ManifestCursor implements AutoCloseable {
     /** The entries of {@link #index} that the manifest no longer has. */
     private final NavigableMap<FilePath, FileEntry> former = new TreeMap<>();
 
-    private final long index;
+    /** The apply thread passes every entry until the constructor knows the index. */
+    private volatile long index = Long.MAX_VALUE;
+
     private Iterator<FileEntry> live = Collections.emptyIterator();
     /** An entry of {@link #live} that has not been returned yet. */
     private @Nullable FileEntry ahead;
@@ -46,7 +47,9 @@ final class ManifestCursor implements AutoCloseable {
 
     /** Called by the apply thread before the log entry at {@code at} replaces or deletes {@code entry}. */
     void overwrites(long at, FileEntry entry) {
-        overwritten.add(new Overwritten(at, entry));
+        if (entry.lsn().index() <= index) {
+            overwritten.add(new Overwritten(at, entry));
+        }
     }
 
     long index() {
@@ -86,6 +89,11 @@ final class ManifestCursor implements AutoCloseable {
         return at < 0 ? null : path.substring(0, at + delimiter.length());
     }
 
+    /** Continues at the first entry. From there, {@link #next} returns all entries, also the hidden ones. */
+    void rewind() {
+        seek(PathBounds.atLeast(""));
+    }
+
     /** Continues at {@code path}; null: at the end. */
     private void seek(@Nullable FilePath path) {
         live = path == null
@@ -96,7 +104,9 @@ final class ManifestCursor implements AutoCloseable {
         isAfterSeek = true;
     }
 
-    private @Nullable FileEntry next() {
+    /** Returns the next entry in path order, or null at the end. */
+    @Nullable
+    FileEntry next() {
         if (position == null) {
             return null;
         }
@@ -110,11 +120,12 @@ final class ManifestCursor implements AutoCloseable {
                 former.put(old.entry().path(), old.entry());
             }
         }
-        Map.Entry<FilePath, FileEntry> gone =
-                isAfterSeek ? former.ceilingEntry(position) : former.higherEntry(position);
+        // Searches for keys, because each entry that a map returns is garbage, and a snapshot makes millions of
+        // searches.
+        FilePath gone = isAfterSeek ? former.ceilingKey(position) : former.higherKey(position);
         FileEntry found = ahead;
-        if (gone != null && (found == null || gone.getKey().compareTo(found.path()) < 0)) {
-            found = gone.getValue();
+        if (gone != null && (found == null || gone.compareTo(found.path()) < 0)) {
+            found = former.get(gone);
         } else {
             ahead = null;
         }

@@ -187,7 +187,7 @@ final class ManifestState {
         int ordinal = 0;
         for (ChangeProto change : entry.getChangesList()) {
             List<Edit> planned = new ArrayList<>(1);
-            ChangePlan plan = new ChangePlan(entries, round(), node, change, planned);
+            ChangePlan plan = new ChangePlan(entries, round, node, change, planned);
             Outcome outcome = plan.decide(index, ordinal);
             if (outcome == Outcome.DONE) {
                 for (Edit edit : planned) {
@@ -222,12 +222,8 @@ final class ManifestState {
     }
 
     private void write(long index, Edit edit) {
-        SnapshotCut running = cut;
         FileEntry before = edit.before();
         FileEntry after = edit.after();
-        if (running != null) {
-            running.save(edit.path(), before);
-        }
         if (before != null && !cursors.isEmpty()) {
             cursors.forEach(cursor -> cursor.overwrites(index, before));
         }
@@ -257,10 +253,6 @@ final class ManifestState {
 
     long appliedRound() {
         return appliedRound;
-    }
-
-    long round() {
-        return round;
     }
 
     /** The process that opened the first session in this log, or null before that. */
@@ -296,14 +288,14 @@ final class ManifestState {
         if (cut != null) {
             throw new IllegalStateException("A snapshot is already being written");
         }
-        SnapshotCut fresh =
-                new SnapshotCut(entries, sessions(), round(), history(), appliedIndex(), enabledFormat(), count());
+        SnapshotCut fresh = new SnapshotCut(new ManifestCursor(this), sessions(), round, history, enabledFormat, count);
         cut = fresh;
         return fresh;
     }
 
     void endCut(SnapshotCut ended) {
-        if (cut == ended) {
+        ended.entries().close();
+        if (ended.equals(cut)) {
             cut = null;
         }
     }

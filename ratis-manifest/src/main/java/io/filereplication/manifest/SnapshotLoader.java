@@ -18,16 +18,8 @@ import org.slf4j.LoggerFactory;
  * <p>Damaged snapshots are renamed. If the log does not reach back to the previous snapshot, the start fails with instructions for the
  * operator. Otherwise it would silently miss the purged entries.
  */
-final class SnapshotLoader {
+record SnapshotLoader(SnapshotFiles files, LogSegments log) {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotLoader.class);
-
-    private final SnapshotFiles files;
-    private final LogSegments log;
-
-    SnapshotLoader(SnapshotFiles files, LogSegments log) {
-        this.files = files;
-        this.log = log;
-    }
 
     /** Loads the newest undamaged snapshot into {@code manifest}. Returns its position, or null if the log must be applied from the beginning. */
     @Nullable

@@ -49,7 +49,14 @@ final class SnapshotWriter {
                         .setHistoryLow(history.getLeastSignificantBits())
                         .build());
         endBlock(SnapshotFormat.HEADER);
-        cut.forEach(this::add);
+        ManifestCursor cursor = cut.entries();
+        cursor.rewind();
+        for (FileEntry entry = cursor.next(); entry != null; entry = cursor.next()) {
+            entries++;
+            bytes += entry.sizeBytes();
+            encoder.writeDelimited(entry);
+            endFullBlock(SnapshotFormat.ENTRIES);
+        }
         endBlock(SnapshotFormat.ENTRIES);
         List<Session> sessions = new ArrayList<>(cut.sessions());
         sessions.sort(Comparator.comparing(Session::node));
@@ -67,13 +74,6 @@ final class SnapshotWriter {
                 .putLong(bytes)
                 .array());
         out.write(digest.digest());
-    }
-
-    private void add(FileEntry entry) throws IOException {
-        entries++;
-        bytes += entry.sizeBytes();
-        encoder.writeDelimited(entry);
-        endFullBlock(SnapshotFormat.ENTRIES);
     }
 
     private void add(byte kind, MessageLite message) throws IOException {
