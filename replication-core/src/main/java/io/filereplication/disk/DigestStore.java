@@ -124,10 +124,7 @@ public final class DigestStore {
 
     /** Stores {@code digests} on the disk. */
     public void save(PrefixDigests digests) throws StorageException {
-        if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES) {
-            return;
-        }
-        if (isStored(digests)) {
+        if (digests.sizeBytes() <= PrefixDigests.CHUNK_BYTES || isStored(digests)) {
             return;
         }
         byte[] bytes = digests.toBytes();

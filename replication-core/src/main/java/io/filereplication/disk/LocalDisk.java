@@ -77,7 +77,7 @@ public final class LocalDisk implements Disk {
     private final Path root;
     private final FileIdentity identity;
     private final FileStore store;
-    private final RootLock lock;
+    private final DirectoryLock lock;
     private final LocalChecks.User user;
     private final @Nullable UnaryOperator<String> folding;
     private final String notDirectory;
@@ -88,7 +88,8 @@ public final class LocalDisk implements Disk {
             Stream.generate(StampedLock::new).limit(NAMING_LOCKS).toList();
     private volatile boolean closed;
 
-    private LocalDisk(Path root, FileIdentity identity, RootLock lock, ReadAccess readers, Consumer<String> warnings)
+    private LocalDisk(
+            Path root, FileIdentity identity, DirectoryLock lock, ReadAccess readers, Consumer<String> warnings)
             throws IOException, StorageException {
         this.root = root;
         this.identity = identity;
@@ -114,7 +115,7 @@ public final class LocalDisk implements Disk {
     /** Like {@link #open(Path)}. {@code readers} may read each file that gets a path; {@code warnings} hears of the first failure to admit them, and of {@link #folding}. */
     public static LocalDisk open(Path directory, ReadAccess readers, Consumer<String> warnings)
             throws StorageException {
-        RootLock lock = null;
+        DirectoryLock lock = null;
         try {
             LocalChecks.platform(directory);
             Files.createDirectories(directory);
@@ -126,7 +127,12 @@ public final class LocalDisk implements Disk {
             if (!Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS)) {
                 Files.createDirectory(own, OWNER_ONLY);
             }
-            lock = RootLock.take(identity, root.resolve(LOCK));
+            lock = DirectoryLock.take(
+                    identity,
+                    root.resolve(LOCK),
+                    StandardOpenOption.WRITE,
+                    StandardOpenOption.CREATE,
+                    LinkOption.NOFOLLOW_LINKS);
             if (lock == null) {
                 throw new StorageException(
                         StorageException.Kind.BUSY,
@@ -517,7 +523,7 @@ public final class LocalDisk implements Disk {
                     Closer.closeQuietly(channel);
                 }
             }
-            return seen.isFile() ? new LocalReader(path, channel, seen.stamp()) : null;
+            return seen.isFile() ? new LocalReader(this, path, channel, seen.stamp()) : null;
         } catch (IOException e) {
             if (isMissing(e)) {
                 return null;
@@ -745,28 +751,14 @@ public final class LocalDisk implements Disk {
         return "storage " + root;
     }
 
-    private final class LocalReader implements Reader {
-        private final Path path;
-        private final FileChannel channel;
-        private final FileStamp stamp;
-
-        LocalReader(Path path, FileChannel channel, FileStamp stamp) {
-            this.path = path;
-            this.channel = channel;
-            this.stamp = stamp;
-        }
-
-        @Override
-        public FileStamp stamp() {
-            return stamp;
-        }
+    private record LocalReader(LocalDisk disk, Path path, FileChannel channel, FileStamp stamp) implements Reader {
 
         @Override
         public int read(ByteBuffer target, long position) throws StorageException {
             try {
                 return channel.read(target, position);
             } catch (IOException e) {
-                throw failed("read " + path, e, 0);
+                throw disk.failed("read " + path, e, 0);
             }
         }
 

@@ -44,21 +44,18 @@ public final class PartialFiles {
      */
     public Open open(FileEntry entry, String name, Reservation space, Runnable onClose) throws StorageException {
         Disk.Writer out = null;
-        Open opened = null;
         try {
             out = space.create(() -> writeback.write(Names.inPartial(name)));
             if (out.length() > entry.sizeBytes()) {
                 out.truncate(0);
             }
-            opened = new Open(entry, Names.inPartial(name), out, space, onClose);
-            return opened;
-        } finally {
-            if (opened == null) {
-                space.close();
-                if (out != null) {
-                    out.close();
-                }
+            return new Open(entry, Names.inPartial(name), out, space, onClose);
+        } catch (Throwable e) {
+            space.close();
+            if (out != null) {
+                out.close();
             }
+            throw e;
         }
     }
 

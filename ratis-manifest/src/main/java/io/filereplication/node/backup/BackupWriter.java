@@ -6,6 +6,7 @@ import io.filereplication.FileReplication.View;
 import io.filereplication.OpenFile;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.DirectoryLock;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.Trees;
@@ -123,7 +124,7 @@ public final class BackupWriter {
     @SuppressWarnings("try")
     public Backup write() throws CommandFailure, InterruptedException, IOException, StorageException {
         Files.createDirectories(backups);
-        try (BackupLock lock = BackupLock.acquire(backups)) {
+        try (DirectoryLock lock = Backups.lock(backups)) {
             if (Files.exists(target)) {
                 throw ExitCode.FAILED.because("There is a backup " + target + " already: run the command again");
             }

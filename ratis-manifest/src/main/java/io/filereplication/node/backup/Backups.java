@@ -1,5 +1,6 @@
 package io.filereplication.node.backup;
 
+import io.filereplication.disk.DirectoryLock;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -10,6 +11,7 @@ import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.NotDirectoryException;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.DateTimeException;
 import java.time.Instant;
 import java.time.ZoneOffset;
@@ -30,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  *   2026-12-24T19-00-00Z.prefix/        a backup of a prefix; older builds do not see it
  *   2026-12-25T18-59-53Z.unfinished/    is being written, or was interrupted; also after .prefix
  *   2026-12-01T18-59-53Z.deleting/      is being pruned; also after .prefix
- *   .lock                               see {@link BackupLock}
+ *   .lock                               see {@link #lock}
  * </pre>
  */
 public final class Backups {
@@ -78,6 +80,26 @@ public final class Backups {
         } catch (DateTimeException e) {
             return null;
         }
+    }
+
+    /** Takes the right to write or delete backups in this directory. */
+    static DirectoryLock lock(Path backups) throws IOException, CommandFailure {
+        Path file = backups.toRealPath().resolve(".lock");
+        boolean isNew = !Files.exists(file);
+        DirectoryLock lock = DirectoryLock.take(file, file, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        try {
+            // The node must be able to open a lock file that root has created while pruning.
+            if (isNew && !Files.getOwner(file).equals(Files.getOwner(backups))) {
+                Files.setOwner(file, Files.getOwner(backups));
+            }
+        } catch (IOException e) {
+            // This process is not root, so it runs as the node's user.
+        }
+        if (lock == null) {
+            throw ExitCode.FAILED.because("Another backup is being written to " + backups
+                    + ", or old ones are being pruned: wait until it has ended");
+        }
+        return lock;
     }
 
     /** Returns the directories in {@code backups} that have the name of a backup in this state, the oldest first. */

@@ -1,6 +1,7 @@
 package io.filereplication.node.backup;
 
 import io.filereplication.FileEntry;
+import io.filereplication.disk.DirectoryLock;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
 import io.filereplication.node.backup.Backups.State;
@@ -74,7 +75,7 @@ public final class Pruning {
             surplus(now, written).forEach(report::deleted);
             return !hasFoundDamage;
         }
-        try (BackupLock lock = BackupLock.acquire(backups)) {
+        try (DirectoryLock lock = Backups.lock(backups)) {
             for (Path interrupted : Backups.named(backups, State.DELETING)) {
                 Trees.delete(interrupted);
             }

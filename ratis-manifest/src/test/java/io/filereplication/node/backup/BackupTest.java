@@ -228,7 +228,7 @@ class BackupTest {
     @Test
     @SuppressWarnings("try")
     void onlyOneWritesOrPrunesAtATime() throws Exception {
-        try (BackupLock lock = BackupLock.acquire(backups)) {
+        try (var lock = Backups.lock(backups)) {
             assertThatThrownBy(() -> write("")).hasMessageContaining("Another backup");
             assertThatThrownBy(() -> prune(1)).hasMessageContaining("Another backup");
         }
