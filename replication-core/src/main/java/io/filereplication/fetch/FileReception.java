@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.FetchException.Kind;
 import io.filereplication.wire.Protocol;
 import io.filereplication.wire.ResponseMessage;
 import java.nio.ByteBuffer;
@@ -22,17 +23,15 @@ final class FileReception {
         this.item = item;
         this.begunAt = item.offset();
         if (begunAt > entry().sizeBytes()) {
-            failed(new FetchException(
-                    FetchException.Kind.BAD_OFFSET,
+            failed(
+                    Kind.BAD_OFFSET,
                     begunAt + " bytes of " + entry().version() + " are here, but the file has only "
-                            + entry().sizeBytes()));
+                            + entry().sizeBytes());
         } else if (begunAt == entry().sizeBytes()) {
             // No bytes are missing, for example because the file is empty, so no request is needed.
             finishWithoutThePeer();
         } else if (begunAt % Protocol.CHUNK_BYTES != 0) {
-            failed(new FetchException(
-                    FetchException.Kind.BAD_OFFSET,
-                    "The partial bytes of " + entry().version() + " do not end at a chunk boundary"));
+            failed(Kind.BAD_OFFSET, "The partial bytes of " + entry().version() + " do not end at a chunk boundary");
         }
     }
 
@@ -74,10 +73,13 @@ final class FileReception {
         }
     }
 
+    private void failed(Kind kind, String message) {
+        failed(new FetchException(kind, message));
+    }
+
     void pollCancelled() {
         if (outcome == null && item.cancelled().getAsBoolean()) {
-            failed(new FetchException(
-                    FetchException.Kind.CANCELLED, "The fetch of " + entry().version() + " was cancelled"));
+            failed(Kind.CANCELLED, "The fetch of " + entry().version() + " was cancelled");
         }
     }
 
@@ -88,15 +90,14 @@ final class FileReception {
         }
         if (!continues(prefix)) {
             // Before this fetch has received a byte, the partial file may be wrong. Later, the peer contradicts itself.
-            failed(
-                    acknowledged || position() == 0
-                            ? new FetchException(
-                                    FetchException.Kind.CHECKSUM_MISMATCH,
-                                    peer + " sent contradictory checksums of " + entry().version())
-                            : new FetchException(
-                                    FetchException.Kind.BAD_OFFSET,
-                                    "The " + position() + " partial bytes of " + entry().version()
-                                            + " do not match the copy of " + peer));
+            if (acknowledged || position() == 0) {
+                failed(Kind.CHECKSUM_MISMATCH, peer + " sent contradictory checksums of " + entry().version());
+            } else {
+                failed(
+                        Kind.BAD_OFFSET,
+                        "The " + position() + " partial bytes of " + entry().version() + " do not match the copy of "
+                                + peer);
+            }
         }
         acknowledged = true;
     }
@@ -112,22 +113,20 @@ final class FileReception {
             return;
         }
         if (frame.offset() != position()) {
-            failed(new FetchException(
-                    FetchException.Kind.UNREACHABLE,
+            failed(
+                    Kind.UNREACHABLE,
                     sender + " sent " + entry().version() + " from offset " + frame.offset() + " instead of "
-                            + position()));
+                            + position());
             return;
         }
         for (ByteBuffer part : frame.data()) {
             item.hasher().update(part.duplicate());
         }
-        if (!item.hasher().digestSoFar().equals(frame.prefixAtEnd())) {
-            failed(mismatch(sender));
-            return;
-        }
         boolean last = position() == entry().sizeBytes();
-        if (last && !frame.prefixAtEnd().equals(entry().sha256())) {
-            failed(mismatch(sender));
+        if (!continues(frame.prefixAtEnd()) || (last && !frame.prefixAtEnd().equals(entry().sha256()))) {
+            failed(
+                    Kind.CHECKSUM_MISMATCH,
+                    sender + " sent bytes of " + entry().version() + " that do not match the checksum");
             return;
         }
         try {
@@ -141,19 +140,11 @@ final class FileReception {
         }
     }
 
-    private FetchException mismatch(NodeId sender) {
-        return new FetchException(
-                FetchException.Kind.CHECKSUM_MISMATCH,
-                sender + " sent bytes of " + entry().version() + " that do not match the checksum");
-    }
-
     private void finishWithoutThePeer() {
         if (item.hasher().digestSoFar().equals(entry().sha256())) {
             outcome = new FetchOutcome.Received(0);
         } else {
-            failed(new FetchException(
-                    FetchException.Kind.BAD_OFFSET,
-                    "The partial bytes of " + entry().version() + " do not match the checksum"));
+            failed(Kind.BAD_OFFSET, "The partial bytes of " + entry().version() + " do not match the checksum");
         }
     }
 }

@@ -15,8 +15,7 @@ import org.jspecify.annotations.Nullable;
 final class WatchedChannel {
     private final AnswerChannel out;
     private final Scheduler scheduler;
-    private final Object guard = new Object();
-    /** The thread that is sending. Guarded by {@link #guard}, like the fields below. */
+    /** The thread that is sending. Guarded by this, like the fields below. */
     private @Nullable Thread sending;
 
     private long sinceNanos;
@@ -30,7 +29,7 @@ final class WatchedChannel {
 
     /** Sends the remaining bytes. Blocks until they have been written or the channel is aborted. */
     void send(ByteBuffer message) throws IOException {
-        synchronized (guard) {
+        synchronized (this) {
             throwIfGivenUp();
             sending = Thread.currentThread();
             sinceNanos = scheduler.nanoTime();
@@ -38,7 +37,7 @@ final class WatchedChannel {
         try {
             out.send(message);
         } finally {
-            synchronized (guard) {
+            synchronized (this) {
                 sending = null;
                 if (interrupted) {
                     // Clears our own interrupt, because the thread belongs to a pool.
@@ -47,9 +46,7 @@ final class WatchedChannel {
                 }
             }
         }
-        synchronized (guard) {
-            throwIfGivenUp();
-        }
+        throwIfGivenUp();
     }
 
     /**
@@ -69,7 +66,7 @@ final class WatchedChannel {
         }
     }
 
-    private void throwIfGivenUp() throws IOException {
+    private synchronized void throwIfGivenUp() throws IOException {
         if (givenUp) {
             throw new IOException("The peer stopped reading its answer, or the server is closing");
         }
@@ -79,25 +76,20 @@ final class WatchedChannel {
      * Aborts the channel if the current send has been blocked for {@code timeout}. Returns true if this call aborted
      * it.
      */
-    boolean giveUpIfStalled(Duration timeout) {
-        synchronized (guard) {
-            boolean stalled = sending != null && scheduler.nanoTime() - sinceNanos >= timeout.toNanos();
-            if (stalled && !givenUp) {
-                giveUp();
-                return true;
-            }
-            return false;
+    synchronized boolean giveUpIfStalled(Duration timeout) {
+        boolean stalled = !givenUp && sending != null && scheduler.nanoTime() - sinceNanos >= timeout.toNanos();
+        if (stalled) {
+            giveUp();
         }
+        return stalled;
     }
 
     /** Aborts the running send and fails later ones. */
-    void giveUp() {
-        synchronized (guard) {
-            givenUp = true;
-            if (sending != null && !interrupted) {
-                interrupted = true;
-                sending.interrupt();
-            }
+    synchronized void giveUp() {
+        givenUp = true;
+        if (sending != null && !interrupted) {
+            interrupted = true;
+            sending.interrupt();
         }
     }
 }

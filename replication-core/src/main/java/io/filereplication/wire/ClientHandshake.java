@@ -54,21 +54,21 @@ public final class ClientHandshake {
             throw WireException.malformed(
                     "The peer's answer to the handshake has a session id without a session, or a session without an id");
         }
-        if (said.version == HelloResponse.NO_VERSION) {
+        if (said.version() == HelloResponse.NO_VERSION) {
             throw new WireException(
                     WireException.Kind.NO_COMMON_VERSION,
-                    "No common protocol version: this node has " + hello.minVersion + " to " + hello.maxVersion
-                            + ", the peer " + said.minVersion + " to " + said.maxVersion);
+                    "No common protocol version: this node has " + hello.minVersion() + " to " + hello.maxVersion()
+                            + ", the peer " + said.minVersion() + " to " + said.maxVersion());
         }
-        if (said.version == HelloResponse.TOO_MANY_SESSIONS) {
+        if (said.version() == HelloResponse.TOO_MANY_SESSIONS) {
             throw new WireException(
                     WireException.Kind.TOO_MANY_SESSIONS, "The peer has no room for another session now");
         }
-        if (said.version < hello.minVersion || said.version != Math.min(hello.maxVersion, said.maxVersion)) {
+        if (said.version() < hello.minVersion() || said.version() != Math.min(hello.maxVersion(), said.maxVersion())) {
             throw WireException.malformed(
-                    "The peer chose version " + said.version + ", which is not the highest common version");
+                    "The peer chose version " + said.version() + ", which is not the highest common version");
         }
-        SessionKeys keys = schedule.sessionKeys(said.version, hello.nonce(), said.nonce(), said.sessionId);
-        return new ClientSession(secret, said.sessionId, said.version, keys);
+        SessionKeys keys = schedule.sessionKeys(said.version(), hello.nonce(), said.nonce(), said.sessionId());
+        return new ClientSession(secret, said.sessionId(), said.version(), keys);
     }
 }

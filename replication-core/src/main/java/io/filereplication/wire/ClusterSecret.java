@@ -12,14 +12,7 @@ final class ClusterSecret {
     private final byte[] bytes;
 
     ClusterSecret(String keyId, byte[] bytes) {
-        boolean plain = keyId.chars()
-                .allMatch(c -> (c >= 'a' && c <= 'z')
-                        || (c >= 'A' && c <= 'Z')
-                        || (c >= '0' && c <= '9')
-                        || c == '.'
-                        || c == '_'
-                        || c == '-');
-        if (keyId.isEmpty() || keyId.length() > MAX_KEY_ID_BYTES || !plain) {
+        if (keyId.length() > MAX_KEY_ID_BYTES || !keyId.matches("[a-zA-Z0-9._-]+")) {
             throw new IllegalArgumentException("A key id of " + keyId.length() + " characters is not valid: use 1 to "
                     + MAX_KEY_ID_BYTES + " letters, digits, dots, underscores or hyphens");
         }

@@ -107,19 +107,21 @@ public final class ClusterSecrets {
      * needed. Reads from the disk.
      */
     public void look() {
-        refresh();
+        if (file != null) {
+            file.readIfChanged();
+        }
     }
 
     /** The secret with which this node starts a handshake. */
     ClusterSecret primary() {
-        refresh();
+        look();
         return secrets().get(0);
     }
 
     /** Returns the secret with this id, or null if it is not accepted. */
     @Nullable
     ClusterSecret find(String keyId) {
-        refresh();
+        look();
         return find(keyId, secrets());
     }
 
@@ -136,12 +138,6 @@ public final class ClusterSecrets {
     boolean accepts(ClusterSecret secret) {
         ClusterSecret now = find(secret.keyId());
         return now != null && now.isSameAs(secret);
-    }
-
-    private void refresh() {
-        if (file != null) {
-            file.readIfChanged();
-        }
     }
 
     /** The secrets that were read last, the primary first. */

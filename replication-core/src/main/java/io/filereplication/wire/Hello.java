@@ -23,22 +23,8 @@ import javax.crypto.spec.SecretKeySpec;
  *  42 + k + n   tag                     32 bytes, over all bytes before it, with the key for hellos
  * </pre>
  */
-final class Hello {
-    final int minVersion;
-    final int maxVersion;
-    final String keyId;
-    final NodeId client;
-    private final byte[] nonce;
-    private final byte[] message;
-
-    private Hello(int minVersion, int maxVersion, byte[] nonce, String keyId, NodeId client, byte[] message) {
-        this.minVersion = minVersion;
-        this.maxVersion = maxVersion;
-        this.nonce = nonce;
-        this.keyId = keyId;
-        this.client = client;
-        this.message = message;
-    }
+@SuppressWarnings("ArrayRecordComponent") // Nobody changes the arrays, or compares hellos.
+record Hello(int minVersion, int maxVersion, byte[] nonce, String keyId, NodeId client, byte[] bytes) {
 
     static Hello write(int minVersion, int maxVersion, byte[] nonce, String keyId, NodeId client, SecretKeySpec key) {
         byte[] id = keyId.getBytes(StandardCharsets.US_ASCII);
@@ -71,13 +57,9 @@ final class Hello {
     }
 
     boolean isTaggedWith(SecretKeySpec key) {
-        int end = message.length - Protocol.TAG_BYTES;
-        ByteBuffer all = ByteBuffer.wrap(message);
+        int end = bytes.length - Protocol.TAG_BYTES;
+        ByteBuffer all = ByteBuffer.wrap(bytes);
         return new Tagger(key).update(all, 0, end).matches(all, end);
-    }
-
-    byte[] nonce() {
-        return nonce.clone();
     }
 
     boolean hasNonce(byte[] other) {
@@ -86,6 +68,6 @@ final class Hello {
 
     /** The complete message with its tag. The tag of the response covers these bytes. */
     ByteBuffer message() {
-        return ByteBuffer.wrap(message).asReadOnlyBuffer();
+        return ByteBuffer.wrap(bytes).asReadOnlyBuffer();
     }
 }

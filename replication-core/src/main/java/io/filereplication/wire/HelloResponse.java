@@ -19,7 +19,8 @@ import javax.crypto.spec.SecretKeySpec;
  *  57   tag                32 bytes, over the whole hello with its tag and all bytes before it, with the key for hello responses
  * </pre>
  */
-final class HelloResponse {
+@SuppressWarnings("ArrayRecordComponent") // Nobody changes the array, or compares responses.
+record HelloResponse(int minVersion, int maxVersion, byte[] nonce, SessionId sessionId, int version) {
     static final int BYTES =
             Protocol.PREAMBLE_BYTES + Protocol.NONCE_BYTES + Protocol.SESSION_ID_BYTES + 1 + Protocol.TAG_BYTES;
     /** Replaces the version if the two sides have none in common. There is no session then. */
@@ -28,20 +29,6 @@ final class HelloResponse {
     static final int TOO_MANY_SESSIONS = 255;
     /** The session id in a response that opens no session. */
     static final SessionId NO_SESSION = new SessionId(0, 0);
-
-    final int minVersion;
-    final int maxVersion;
-    final SessionId sessionId;
-    final int version;
-    private final byte[] nonce;
-
-    private HelloResponse(int minVersion, int maxVersion, byte[] nonce, SessionId sessionId, int version) {
-        this.minVersion = minVersion;
-        this.maxVersion = maxVersion;
-        this.nonce = nonce;
-        this.sessionId = sessionId;
-        this.version = version;
-    }
 
     /** Writes the response to {@code hello} with this session and version. */
     static byte[] write(Hello hello, byte[] serverNonce, SessionId sessionId, int version, SecretKeySpec key) {
@@ -79,10 +66,6 @@ final class HelloResponse {
     boolean isConsistent() {
         boolean opensNone = version == NO_VERSION || version == TOO_MANY_SESSIONS;
         return opensNone == sessionId.equals(NO_SESSION);
-    }
-
-    byte[] nonce() {
-        return nonce.clone();
     }
 
     private static Tagger transcript(SecretKeySpec key, Hello hello, ByteBuffer response, int end) {

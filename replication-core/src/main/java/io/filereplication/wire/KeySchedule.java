@@ -4,12 +4,14 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.EnumMap;
 import java.util.Map;
 import javax.crypto.spec.SecretKeySpec;
 import org.bouncycastle.crypto.digests.SHA256Digest;
 import org.bouncycastle.crypto.generators.HKDFBytesGenerator;
 import org.bouncycastle.crypto.params.HKDFParameters;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Derives the key for each kind of message with HKDF-SHA256 (RFC 5869) from the cluster secret. A key has 32 bytes.
@@ -29,18 +31,10 @@ import org.bouncycastle.crypto.params.HKDFParameters;
  *   session id        16 bytes, zeros for hellos and their responses
  * </pre>
  */
-final class KeySchedule {
+record KeySchedule(ClusterSecret secret, Ends ends) {
     private static final int KEY_BYTES = 32;
     private static final int MAX_INFO_BYTES = 2_048;
     private static final byte[] MEMBER_LABEL = "filereplication member request".getBytes(StandardCharsets.US_ASCII);
-
-    private final ClusterSecret secret;
-    private final Ends ends;
-
-    KeySchedule(ClusterSecret secret, Ends ends) {
-        this.secret = secret;
-        this.ends = ends;
-    }
 
     SecretKeySpec helloKey(byte[] clientNonce) {
         return derive(MessageKind.HELLO, Protocol.HELLO_FORMAT, clientNonce, HelloResponse.NO_SESSION);
@@ -84,14 +78,16 @@ final class KeySchedule {
         field(info, ends.client().value().getBytes(StandardCharsets.UTF_8));
         field(info, ends.server().value().getBytes(StandardCharsets.UTF_8));
         id.write(info);
-        byte[] bound = new byte[info.position()];
-        info.flip().get(bound);
+        byte[] bound = Arrays.copyOf(info.array(), info.position());
+        return new SecretKeySpec(hkdf(secret, salt, bound, KEY_BYTES), Tagger.ALGORITHM);
+    }
 
+    static byte[] hkdf(ClusterSecret secret, byte @Nullable [] salt, byte[] info, int length) {
         HKDFBytesGenerator hkdf = new HKDFBytesGenerator(new SHA256Digest());
-        hkdf.init(new HKDFParameters(secret.bytes(), salt, bound));
-        byte[] key = new byte[KEY_BYTES];
-        hkdf.generateBytes(key, 0, key.length);
-        return new SecretKeySpec(key, Tagger.ALGORITHM);
+        hkdf.init(new HKDFParameters(secret.bytes(), salt, info));
+        byte[] derived = new byte[length];
+        hkdf.generateBytes(derived, 0, length);
+        return derived;
     }
 
     /** Writes a length-prefixed field, so that two different inputs never have the same bytes. */

@@ -9,49 +9,22 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * An authenticated request: its sender has proven that it knows the cluster secret.
- *
  * <p>Not thread-safe.
+ *
+ * @param client the node that sent the request
+ * @param hasSessionsVersion true if the request has its session's version. Otherwise reject it with {@link RefusalCode#VERSION}
+ * @param kind {@link MessageKind#REQUEST} has {@link #items}, {@link MessageKind#HOLD} has {@link #filesToHold}, and {@link
+ *     MessageKind#SNAPSHOTS} has {@link #lease}
+ * @param body the part between header and tag, which has {@code count} items or files
+ * @param response seals the messages of the response
  */
-public final class ProvenRequest {
-    private final NodeId client;
-    private final boolean sessionsVersion;
-    private final MessageKind kind;
-    private final int count;
-    private final ByteBuffer body;
-    private final ResponseSealer response;
-
-    ProvenRequest(
-            NodeId client,
-            boolean sessionsVersion,
-            MessageKind kind,
-            int count,
-            ByteBuffer body,
-            ResponseSealer response) {
-        this.client = client;
-        this.sessionsVersion = sessionsVersion;
-        this.kind = kind;
-        this.count = count;
-        this.body = body;
-        this.response = response;
-    }
-
-    /** The node that sent the request. */
-    public NodeId client() {
-        return client;
-    }
-
-    /** Returns true if the request has its session's version. Otherwise reject it with {@link RefusalCode#VERSION}. */
-    public boolean hasSessionsVersion() {
-        return sessionsVersion;
-    }
-
-    /**
-     * The kind of request: {@link MessageKind#REQUEST} has {@link #items}, {@link MessageKind#HOLD} has {@link #filesToHold}, and
-     * {@link MessageKind#SNAPSHOTS} has {@link #lease}.
-     */
-    public MessageKind kind() {
-        return kind;
-    }
+public record ProvenRequest(
+        NodeId client,
+        boolean hasSessionsVersion,
+        MessageKind kind,
+        int count,
+        ByteBuffer body,
+        ResponseSealer response) {
 
     /** The files to hold, 1 to {@link Protocol#MAX_HELD_FILES}. */
     public List<FileToHold> filesToHold() throws WireException {
@@ -66,10 +39,5 @@ public final class ProvenRequest {
     /** The requested items, 1 to {@link Protocol#MAX_ITEMS}. An invalid item does not affect the others. */
     public List<RequestedItem> items() throws WireException {
         return RequestCodec.read(count, body);
-    }
-
-    /** Returns the sealer for the messages of the response. */
-    public ResponseSealer response() {
-        return response;
     }
 }

@@ -112,10 +112,10 @@ public final class ServerSessions {
      */
     public HelloResult handleHello(ByteBuffer message) throws WireException {
         Hello hello = Hello.read(message);
-        ClusterSecret named = credentials.secrets().find(hello.keyId);
+        ClusterSecret named = credentials.secrets().find(hello.keyId());
         // An unknown key id causes the same work, so that the response time does not reveal which ids are accepted.
         ClusterSecret secret = named == null ? decoy : named;
-        KeySchedule schedule = new KeySchedule(secret, credentials.asServerOf(hello.client));
+        KeySchedule schedule = new KeySchedule(secret, credentials.asServerOf(hello.client()));
         boolean genuine = hello.isTaggedWith(schedule.helloKey(hello.nonce()));
         if (named == null) {
             throw WireException.forged(ProofFailure.UNKNOWN_KEY, "A hello has an unknown key id");
@@ -127,8 +127,8 @@ public final class ServerSessions {
         }
         byte[] nonce = new byte[Protocol.NONCE_BYTES];
         random.nextBytes(nonce);
-        int version = Math.min(hello.maxVersion, Protocol.MAX_VERSION);
-        if (version < Math.max(hello.minVersion, Protocol.MIN_VERSION)) {
+        int version = Math.min(hello.maxVersion(), Protocol.MAX_VERSION);
+        if (version < Math.max(hello.minVersion(), Protocol.MIN_VERSION)) {
             return withoutSession(HelloResponse.NO_VERSION, hello, nonce, schedule);
         }
         SessionId id = new SessionId(random.nextLong(), random.nextLong());
@@ -366,7 +366,7 @@ public final class ServerSessions {
                 Hello hello,
                 byte[] response) {
             this.id = id;
-            this.client = hello.client;
+            this.client = hello.client();
             this.secret = secret;
             this.version = version;
             this.keys = keys;

@@ -1,24 +1,18 @@
 package io.filereplication.wire;
 
-import java.util.List;
+import java.util.Collections;
+import java.util.EnumSet;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import javax.crypto.spec.SecretKeySpec;
 
 /** The keys of one session, one for each kind of message. Thread-safe; never printed. */
 final class SessionKeys {
-    static final List<MessageKind> KINDS = List.of(
-            MessageKind.REQUEST,
-            MessageKind.ACKNOWLEDGEMENT,
-            MessageKind.REFUSAL,
-            MessageKind.FRAME,
-            MessageKind.WAIT,
-            MessageKind.TRAILER,
-            MessageKind.HOLD,
-            MessageKind.HELD,
-            MessageKind.SNAPSHOTS,
-            MessageKind.OFFERED);
+    /** The kinds of messages within a session. */
+    static final Set<MessageKind> KINDS = Collections.unmodifiableSet(
+            EnumSet.complementOf(EnumSet.of(MessageKind.HELLO, MessageKind.HELLO_ANSWER, MessageKind.UNPROVEN)));
 
     private final Map<MessageKind, SecretKeySpec> keys;
 

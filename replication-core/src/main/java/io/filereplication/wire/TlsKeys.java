@@ -35,10 +35,7 @@ import org.bouncycastle.asn1.x509.TBSCertificate;
 import org.bouncycastle.asn1.x509.Time;
 import org.bouncycastle.asn1.x509.V3TBSCertificateGenerator;
 import org.bouncycastle.asn1.x9.X9ObjectIdentifiers;
-import org.bouncycastle.crypto.digests.SHA256Digest;
 import org.bouncycastle.crypto.ec.CustomNamedCurves;
-import org.bouncycastle.crypto.generators.HKDFBytesGenerator;
-import org.bouncycastle.crypto.params.HKDFParameters;
 import org.bouncycastle.math.ec.FixedPointCombMultiplier;
 
 /**
@@ -121,11 +118,7 @@ public final class TlsKeys {
         ByteBuffer info = ByteBuffer.allocate(
                 fields.stream().mapToInt(field -> Short.BYTES + field.length).sum());
         fields.forEach(field -> info.putShort((short) field.length).put(field));
-        HKDFBytesGenerator hkdf = new HKDFBytesGenerator(new SHA256Digest());
-        hkdf.init(new HKDFParameters(secret.bytes(), null, info.array()));
-        byte[] seed = new byte[SEED_BYTES];
-        hkdf.generateBytes(seed, 0, seed.length);
-        return seed;
+        return KeySchedule.hkdf(secret, null, info.array(), SEED_BYTES);
     }
 
     private static Key key(byte[] seed) {

@@ -282,11 +282,11 @@ class HandshakeTest {
         SessionKeys keys = new KeySchedule(
                         new ClusterSecret("k1", Wired.SECRET),
                         new Ends(Wired.CLUSTER, Wired.GROUP, Wired.CLIENT, Wired.SERVER))
-                .sessionKeys(1, Hello.read(handshake.hello()).nonce(), answer.nonce(), answer.sessionId);
+                .sessionKeys(1, Hello.read(handshake.hello()).nonce(), answer.nonce(), answer.sessionId());
 
-        ByteBuffer newer = Wired.request(Wired.session(2, answer.sessionId, keys));
+        ByteBuffer newer = Wired.request(Wired.session(2, answer.sessionId(), keys));
         assertThat(wired.server.open(newer).hasSessionsVersion()).isFalse();
-        ClientSession ours = Wired.session(1, answer.sessionId, keys);
+        ClientSession ours = Wired.session(1, answer.sessionId(), keys);
         ByteBuffer withUsedCounter = Wired.request(ours);
         assertThatThrownBy(() -> wired.server.open(withUsedCounter)).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.open(Wired.request(ours)).hasSessionsVersion()).isTrue();

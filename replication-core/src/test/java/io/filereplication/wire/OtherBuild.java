@@ -9,7 +9,7 @@ public final class OtherBuild {
     /** Returns the authentic answer "no common version" to {@code hello}. */
     public static ByteBuffer handleHello(Credentials server, ByteBuffer hello) throws WireException {
         Hello said = Hello.read(hello);
-        KeySchedule schedule = new KeySchedule(server.secrets().primary(), server.asServerOf(said.client));
+        KeySchedule schedule = new KeySchedule(server.secrets().primary(), server.asServerOf(said.client()));
         byte[] nonce = new byte[Protocol.NONCE_BYTES];
         return ByteBuffer.wrap(HelloResponse.write(
                 said,

@@ -17,11 +17,11 @@ public final class OverheardKeys {
         List<byte[]> keys = new ArrayList<>();
         for (ByteBuffer said : messages(fromClient, MessageKind.HELLO)) {
             Hello hello = hello(said);
-            ClusterSecret secret = hello == null ? null : secrets.find(hello.keyId);
+            ClusterSecret secret = hello == null ? null : secrets.find(hello.keyId());
             if (hello == null || secret == null) {
                 continue;
             }
-            KeySchedule schedule = new KeySchedule(secret, server.asServerOf(hello.client));
+            KeySchedule schedule = new KeySchedule(secret, server.asServerOf(hello.client()));
             keys.add(schedule.helloKey(hello.nonce()).getEncoded());
             for (ByteBuffer answered : messages(fromServer, MessageKind.HELLO_ANSWER)) {
                 if (answered.remaining() < HelloResponse.BYTES) {
@@ -33,7 +33,7 @@ public final class OverheardKeys {
                 if (HelloResponse.isTaggedWith(answerKey, hello, whole)) {
                     keys.add(answerKey.getEncoded());
                     SessionKeys session =
-                            schedule.sessionKeys(answer.version, hello.nonce(), answer.nonce(), answer.sessionId);
+                            schedule.sessionKeys(answer.version(), hello.nonce(), answer.nonce(), answer.sessionId());
                     SessionKeys.KINDS.forEach(kind -> keys.add(session.key(kind).getEncoded()));
                 }
             }

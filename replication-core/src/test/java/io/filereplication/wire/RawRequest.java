@@ -28,7 +28,7 @@ final class RawRequest {
         this.server = server;
         ByteBuffer hello = new ClientHandshake(ServingNode.credentials(CLIENT), self, random).hello();
         HelloResponse answer = HelloResponse.read(serve(hello).get(0));
-        this.id = answer.sessionId;
+        this.id = answer.sessionId();
         this.keys = new KeySchedule(
                         ServingNode.secrets().primary(),
                         ServingNode.credentials(CLIENT).asClientOf(self))
