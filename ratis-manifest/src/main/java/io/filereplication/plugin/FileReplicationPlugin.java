@@ -212,7 +212,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * {@link Builder#shipSnapshots}.
      */
     public Optional<SnapshotDownload.Progress> snapshotDownload(RaftGroupId group) {
-        SnapshotShipping.State state = shipping == null ? null : shipping.state(group);
+        GroupTransfer state = shipping == null ? null : shipping.state(group);
         state = state == null ? onDemand.state(group) : state;
         return state == null ? Optional.empty() : state.download();
     }

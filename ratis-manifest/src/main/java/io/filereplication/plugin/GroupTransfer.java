@@ -18,6 +18,7 @@ import io.filereplication.shipping.Histories;
 import io.filereplication.shipping.LeaderCheck;
 import io.filereplication.shipping.SnapshotParts;
 import io.filereplication.snapshot.SnapshotDownload;
+import io.filereplication.snapshot.SnapshotDownload.Parts;
 import io.filereplication.snapshot.SnapshotStore;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.stream.DataStreamServing;
@@ -37,7 +38,7 @@ import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /** Wires the snapshot transfer of one group. Subclasses supply the parts in which snapshot files and checkpoints differ. Thread-safe. */
-abstract class GroupTransfer implements SnapshotShipping.State {
+abstract class GroupTransfer {
     /** Parallel tasks of one group: the download, and the writing or hashing of a new snapshot. */
     private static final int MAX_WORKERS = SnapshotDownload.WORKERS + 1;
 
@@ -48,17 +49,6 @@ abstract class GroupTransfer implements SnapshotShipping.State {
     private final @Nullable GroupParts replicated;
     private volatile @Nullable SnapshotDownload download;
     private volatile @Nullable FileServer files;
-
-    /** The parts from which the download and the source are made. */
-    record Shared(
-            SnapshotStore store,
-            AuthenticatedFetcher fetcher,
-            LeaderCheck leader,
-            Histories histories,
-            SnapshotMembers members,
-            Path downloaded,
-            Scheduler scheduler,
-            NodeLog log) {}
 
     /** {@code replicated} is null for a group without files. */
     GroupTransfer(
@@ -74,9 +64,9 @@ abstract class GroupTransfer implements SnapshotShipping.State {
         this.replicated = replicated;
     }
 
-    abstract SnapshotDownload newDownload(Shared parts);
+    abstract SnapshotDownload newDownload(Parts parts, SnapshotMembers members);
 
-    abstract SnapshotSource newSource(Shared parts, SnapshotDownload receiving) throws IOException;
+    abstract SnapshotSource newSource(Parts parts, Histories histories, SnapshotDownload receiving) throws IOException;
 
     /** Returns true if the application, and not the plugin, has the state machine that contains the group's manifest. */
     abstract boolean isManifestEmbedded(GroupParts withFiles);
@@ -86,8 +76,7 @@ abstract class GroupTransfer implements SnapshotShipping.State {
 
     void onPartsClosed() {}
 
-    @Override
-    public Numbers numbers() {
+    Numbers numbers() {
         SnapshotDownload received = download;
         FileServer sent = files;
         if (received == null || sent == null) {
@@ -97,8 +86,8 @@ abstract class GroupTransfer implements SnapshotShipping.State {
         return download().map(totals::during).orElse(totals);
     }
 
-    @Override
-    public Optional<SnapshotDownload.Progress> download() {
+    /** The present download; empty if this node needs no snapshot. */
+    Optional<SnapshotDownload.Progress> download() {
         SnapshotDownload present = download;
         return present == null || !present.isNeeded() ? Optional.empty() : Optional.of(present.progress());
     }
@@ -148,10 +137,10 @@ abstract class GroupTransfer implements SnapshotShipping.State {
                     new PeerHealth(scheduler),
                     scheduler,
                     random));
-            Shared shared = new Shared(store, fetcher, leader, histories, members, downloaded, scheduler, log);
-            SnapshotDownload receiving = newDownload(shared);
+            Parts parts = new Parts(store, fetcher, fetcher, leader, downloaded, scheduler, log);
+            SnapshotDownload receiving = newDownload(parts, members);
             FileServer sending = closer.add(FileServer.ofSnapshots(
-                    credentials, newSource(shared, receiving), members, node.capacity(), random));
+                    credentials, newSource(parts, histories, receiving), members, node.capacity(), random));
             serving.add(channel, sending);
             closer.add(() -> serving.remove(channel));
             closer.add(this::onPartsClosed);

@@ -4,12 +4,15 @@ import io.filereplication.Checkpoints;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
+import io.filereplication.membership.SnapshotMembers;
+import io.filereplication.shipping.Histories;
 import io.filereplication.shipping.InstalledCheckpointGate;
 import io.filereplication.shipping.OnDemandGroup;
 import io.filereplication.shipping.ShippedGroup;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.shipping.SnapshotParts;
 import io.filereplication.snapshot.SnapshotDownload;
+import io.filereplication.snapshot.SnapshotDownload.Parts;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.Scheduler;
@@ -54,7 +57,6 @@ final class OnDemandShipping {
             throws IOException {
         checkMethods(own);
         Group group = new Group(server, id, storage, own, checkpoints, replicated);
-        boolean isOpen = false;
         try {
             if (groups.putIfAbsent(id, group) != null) {
                 throw new IllegalStateException(
@@ -62,12 +64,10 @@ final class OnDemandShipping {
                                 + " are open already: call openSnapshots once in initialize(), and close the result in close()");
             }
             group.onDemand.open();
-            isOpen = true;
             return new OnDemandSnapshots(group.onDemand, group);
-        } finally {
-            if (!isOpen) {
-                Closer.closeQuietly(group);
-            }
+        } catch (Throwable e) {
+            Closer.closeQuietly(group);
+            throw e;
         }
     }
 
@@ -102,7 +102,8 @@ final class OnDemandShipping {
     }
 
     /** The state of a group's snapshots; null for a group that is not open. */
-    SnapshotShipping.@Nullable State state(RaftGroupId id) {
+    @Nullable
+    GroupTransfer state(RaftGroupId id) {
         return groups.get(id);
     }
 
@@ -150,23 +151,14 @@ final class OnDemandShipping {
         }
 
         @Override
-        SnapshotDownload newDownload(Shared parts) {
+        SnapshotDownload newDownload(Parts parts, SnapshotMembers members) {
             return SnapshotDownload.onDemand(
-                    parts.store(),
-                    parts.fetcher(),
-                    parts.fetcher(),
-                    parts.leader(),
-                    () -> onDemand.leaderLast(parts.members().others()),
-                    checkpoints::localDirectories,
-                    parts.downloaded(),
-                    parts.scheduler(),
-                    parts.log());
+                    parts, () -> onDemand.leaderLast(members.others()), checkpoints::localDirectories);
         }
 
         @Override
-        SnapshotSource newSource(Shared parts, SnapshotDownload receiving) throws IOException {
-            return onDemand.newSource(
-                    parts.store(), parts.histories(), receiving, parts.downloaded(), parts.scheduler());
+        SnapshotSource newSource(Parts parts, Histories histories, SnapshotDownload receiving) throws IOException {
+            return onDemand.newSource(parts.store(), histories, receiving, parts.target(), parts.scheduler());
         }
 
         @Override

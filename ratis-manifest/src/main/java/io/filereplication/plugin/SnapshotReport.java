@@ -4,6 +4,7 @@ import io.filereplication.Problem;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.workaround.InstallSettingMismatch;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -20,7 +21,8 @@ record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDe
     @Override
     public Supplier<Numbers> numbers(RaftGroupId group) {
         AtomicReference<Numbers> last = new AtomicReference<>(Numbers.NONE);
-        return () -> last.accumulateAndGet(state(group).numbers(), SnapshotReport::keepCounters);
+        return () -> last.accumulateAndGet(
+                transfer(group).map(GroupTransfer::numbers).orElse(Numbers.NONE), SnapshotReport::keepCounters);
     }
 
     /** A closed state machine has no numbers any more, but a counter must not go back. */
@@ -35,18 +37,16 @@ record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDe
 
     @Override
     public List<Problem> problems(RaftGroupId group) {
-        return Stream.concat(
-                        state(group)
-                                .download()
-                                .map(download -> Problem.Code.CATCHING_UP.problem("This node " + download))
-                                .stream(),
-                        mismatch.problem(group).stream())
+        Optional<Problem> download = transfer(group)
+                .flatMap(GroupTransfer::download)
+                .map(progress -> Problem.Code.CATCHING_UP.problem("This node " + progress));
+        return Stream.concat(download.stream(), mismatch.problem(group).stream())
                 .toList();
     }
 
-    private SnapshotShipping.State state(RaftGroupId group) {
-        SnapshotShipping.State state = shipping == null ? null : shipping.state(group);
-        state = state == null ? onDemand.state(group) : state;
-        return state == null ? SnapshotShipping.State.NOT_SHIPPED : state;
+    /** Empty for a group whose snapshots Ratis transfers. */
+    private Optional<GroupTransfer> transfer(RaftGroupId group) {
+        GroupTransfer transfer = shipping == null ? null : shipping.state(group);
+        return Optional.ofNullable(transfer == null ? onDemand.state(group) : transfer);
     }
 }

@@ -1,13 +1,15 @@
 package io.filereplication.plugin;
 
 import io.filereplication.ids.RaftIds;
-import io.filereplication.metrics.SnapshotMetrics.Numbers;
+import io.filereplication.membership.SnapshotMembers;
+import io.filereplication.shipping.Histories;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.shipping.ShippedGroup;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.shipping.SnapshotParts;
 import io.filereplication.snapshot.SnapshotDownload;
+import io.filereplication.snapshot.SnapshotDownload.Parts;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.SharedThreads;
@@ -15,7 +17,6 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -77,7 +78,7 @@ final class SnapshotShipping {
 
     /** The state of a group's snapshots; null for a group that the server does not have. */
     @Nullable
-    State state(RaftGroupId id) {
+    GroupTransfer state(RaftGroupId id) {
         return groups.get(id);
     }
 
@@ -97,27 +98,6 @@ final class SnapshotShipping {
         return Duration.ofMillis(Math.max(1, Math.min(500, heartbeatMillis / 2)));
     }
 
-    /** How the snapshots of a group travel at the moment. */
-    interface State {
-        /** The state of a group whose snapshots Ratis transfers. */
-        State NOT_SHIPPED = new State() {
-            @Override
-            public Numbers numbers() {
-                return Numbers.NONE;
-            }
-
-            @Override
-            public Optional<SnapshotDownload.Progress> download() {
-                return Optional.empty();
-            }
-        };
-
-        Numbers numbers();
-
-        /** The present download; empty if this node needs no snapshot. */
-        Optional<SnapshotDownload.Progress> download();
-    }
-
     /** One group, from the moment when Ratis requests its state machine until Ratis closes it. */
     private final class Group extends GroupTransfer {
         private final ShippedStateMachine machine;
@@ -134,21 +114,13 @@ final class SnapshotShipping {
         }
 
         @Override
-        SnapshotDownload newDownload(Shared parts) {
-            return new SnapshotDownload(
-                    parts.store(),
-                    parts.fetcher(),
-                    parts.fetcher(),
-                    parts.leader(),
-                    parts.members()::others,
-                    parts.downloaded(),
-                    parts.scheduler(),
-                    parts.log());
+        SnapshotDownload newDownload(Parts parts, SnapshotMembers members) {
+            return new SnapshotDownload(parts, members::others);
         }
 
         @Override
-        SnapshotSource newSource(Shared parts, SnapshotDownload receiving) {
-            return parts.store().ofHistory(parts.histories()::own);
+        SnapshotSource newSource(Parts parts, Histories histories, SnapshotDownload receiving) {
+            return parts.store().ofHistory(histories::own);
         }
 
         @Override

@@ -165,17 +165,18 @@ class ShippedStateMachineTest {
         SnapshotStore offering = store;
         LeaderCheck leader = new LeaderCheck(new FakeHistories(), scheduler);
         download = new SnapshotDownload(
-                store,
-                new NoFetcher(),
-                (peer, needed) -> {
-                    leases.add(needed);
-                    return offering.offered(NodeId.of("n1"), null);
-                },
-                leader,
-                () -> List.of(OTHER),
-                downloaded,
-                scheduler,
-                log);
+                new SnapshotDownload.Parts(
+                        store,
+                        new NoFetcher(),
+                        (peer, needed) -> {
+                            leases.add(needed);
+                            return offering.offered(NodeId.of("n1"), null);
+                        },
+                        leader,
+                        downloaded,
+                        scheduler,
+                        log),
+                () -> List.of(OTHER));
         return new SnapshotParts(store, download, leader, scheduler, log, members -> onMembers.run(), store::close);
     }
 

@@ -105,15 +105,12 @@ final class ArrivingFiles {
         if (!begin(file.sha256())) {
             throw new StorageException(StorageException.Kind.BUSY, file.path() + " is being received already");
         }
-        PartialFile opened = null;
         try {
             String name = file.sha256().hex();
-            opened = partials.open(file, name, takeSpace(partials.missingBytes(file, name)), () -> end(file.sha256()));
-            return opened;
-        } finally {
-            if (opened == null) {
-                end(file.sha256());
-            }
+            return partials.open(file, name, takeSpace(partials.missingBytes(file, name)), () -> end(file.sha256()));
+        } catch (Throwable e) {
+            end(file.sha256());
+            throw e;
         }
     }
 
@@ -123,15 +120,12 @@ final class ArrivingFiles {
         synchronized (this) {
             space = reserved.split(bytes);
         }
-        boolean isReserved = false;
         try {
             space.require(bytes);
-            isReserved = true;
             return space;
-        } finally {
-            if (!isReserved) {
-                space.close();
-            }
+        } catch (Throwable e) {
+            space.close();
+            throw e;
         }
     }
 
@@ -140,13 +134,11 @@ final class ArrivingFiles {
         if (!(file instanceof PartialFiles.Open arriving)) {
             throw new IllegalArgumentException(file + " is not from this store");
         }
-        try {
+        try (arriving) {
             String name = Names.inPartial(file.entry().sha256().hex());
             arriving.commit(digests, stamp -> {
                 var unused = contents.add(name, digests, stamp, stamp, pin);
             });
-        } finally {
-            arriving.close();
         }
     }
 }

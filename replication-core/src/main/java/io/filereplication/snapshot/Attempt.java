@@ -14,6 +14,7 @@ import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Stripes;
 import io.filereplication.log.NodeLog;
+import io.filereplication.snapshot.SnapshotDownload.Parts;
 import io.filereplication.time.Scheduler;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -81,15 +82,17 @@ final class Attempt {
 
     private final Map<NodeId, String> reasons = new TreeMap<>();
 
-    /** The parts that all attempts of a download share. */
-    record Parts(SnapshotStore store, Fetcher fetcher, Supplier<Offers> offers, Scheduler scheduler, NodeLog log) {}
-
     /** Workers call {@code isCancelled} between chunks, and {@code onReceived} with the bytes of each. */
-    Attempt(SnapshotOffer offer, Parts parts, BooleanSupplier isCancelled, LongConsumer onReceived) {
+    Attempt(
+            SnapshotOffer offer,
+            Parts parts,
+            Supplier<Offers> offers,
+            BooleanSupplier isCancelled,
+            LongConsumer onReceived) {
         this.offer = offer;
         this.store = parts.store();
         this.fetcher = parts.fetcher();
-        this.offers = parts.offers();
+        this.offers = offers;
         this.scheduler = parts.scheduler();
         this.log = parts.log();
         this.isCancelled = isCancelled;
@@ -131,7 +134,7 @@ final class Attempt {
      * now, because always taking the newest never ends if snapshots are written faster than they travel. Otherwise the newest wins, unless clearly
      * fewer bytes of an older one are missing here: databases write other files on each member, even for the same content.
      */
-    static SnapshotOffer best(List<SnapshotOffer> useful, Parts parts) {
+    static SnapshotOffer best(List<SnapshotOffer> useful, Parts parts, Supplier<Offers> offers) {
         for (SnapshotOffer offer : useful) {
             if (parts.store().has(listOf(offer).entry())) {
                 return offer;
@@ -141,7 +144,7 @@ final class Attempt {
         if (useful.size() > 1 && parts.store().hasSnapshots()) {
             long fewest = Long.MAX_VALUE;
             for (SnapshotOffer offer : useful.subList(0, Math.min(MAX_COMPARED, useful.size()))) {
-                long missing = new Attempt(offer, parts, () -> false, bytes -> {}).missingBytes();
+                long missing = new Attempt(offer, parts, offers, () -> false, bytes -> {}).missingBytes();
                 if (missing < fewest * CLEARLY_FEWER) {
                     fewest = missing;
                     best = offer;
@@ -402,7 +405,7 @@ final class Attempt {
     private void failed(NodeId peer, ResumableFile arriving, FetchException reason)
             throws StorageException, InterruptedException {
         synchronized (this) {
-            reasons.put(peer, PeerFailure.describe(reason));
+            reasons.put(peer, Offers.describe(reason));
             switch (reason.kind()) {
                 case UNREACHABLE, AUTHENTICATION, UNSUPPORTED_VERSION -> unreachable.add(peer);
                 default -> {}

@@ -104,7 +104,7 @@ public final class CheckpointSource implements SnapshotSource {
     /** Deletes an incomplete checkpoint of an earlier process, and from now on the snapshots that nobody needs. Call it before serving. */
     public void start() throws IOException {
         Trees.delete(directory);
-        sweepLater();
+        scheduler.executeAfter(SWEEP_INTERVAL, this::sweep);
     }
 
     @Override
@@ -204,12 +204,8 @@ public final class CheckpointSource implements SnapshotSource {
         return files;
     }
 
-    private void sweepLater() {
-        scheduler.schedule(SWEEP_INTERVAL, () -> scheduler.executeSoon(this::sweep));
-    }
-
     private void sweep() {
-        sweepLater();
+        scheduler.executeAfter(SWEEP_INTERVAL, this::sweep);
         boolean isInUse = isReceiving.getAsBoolean();
         boolean hasSnapshots = store.hasSnapshots();
         synchronized (this) {

@@ -3,9 +3,6 @@ package io.filereplication.snapshot;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.fetch.SnapshotPeers;
-import io.filereplication.log.NodeLog;
-import io.filereplication.time.Scheduler;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashSet;
@@ -25,12 +22,10 @@ final class OfferRequests {
 
     private static final Logger LOG = LoggerFactory.getLogger(OfferRequests.class);
 
-    private final SnapshotPeers peers;
+    private final SnapshotDownload.Parts parts;
     private final OfferFilter filter;
     private final Supplier<List<NodeId>> members;
-    private final Scheduler workers;
     private final Executor owner;
-    private final NodeLog log;
     private final Runnable onResponse;
 
     /** Members that have not responded yet, including the unsent ones. */
@@ -42,19 +37,15 @@ final class OfferRequests {
 
     /** {@code onResponse} runs on the owner after each response or failure. */
     OfferRequests(
-            SnapshotPeers peers,
+            SnapshotDownload.Parts parts,
             OfferFilter filter,
             Supplier<List<NodeId>> members,
-            Scheduler workers,
             Executor owner,
-            NodeLog log,
             Runnable onResponse) {
-        this.peers = peers;
+        this.parts = parts;
         this.filter = filter;
         this.members = members;
-        this.workers = workers;
         this.owner = owner;
-        this.log = log;
         this.onResponse = onResponse;
     }
 
@@ -69,7 +60,7 @@ final class OfferRequests {
         while (!unsent.isEmpty() && pending.size() - unsent.size() < MAX_PARALLEL) {
             NodeId member = unsent.remove();
             Lease sent = lease;
-            workers.executeSoon(() -> {
+            parts.scheduler().executeSoon(() -> {
                 Offers.Response response = request(member, sent);
                 owner.execute(() -> responded(member, response));
             });
@@ -106,7 +97,7 @@ final class OfferRequests {
     /** Runs on a worker. */
     private Offers.Response request(NodeId member, @Nullable Lease sent) {
         try {
-            List<SnapshotOffer> all = peers.snapshots(member, sent == null ? null : sent.id());
+            List<SnapshotOffer> all = parts.peers().snapshots(member, sent == null ? null : sent.id());
             if (all.isEmpty()) {
                 return new Offers.Response(all, true, "has no snapshot");
             }
@@ -118,12 +109,12 @@ final class OfferRequests {
                             selected.rejection(), "has " + all.get(0).id()));
         } catch (FetchException e) {
             LOG.debug("{} did not say which snapshots it has", member, e);
-            return Offers.Response.failed(PeerFailure.describe(e));
+            return Offers.Response.failed(Offers.describe(e));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return Offers.Response.failed("this node is closing");
         } catch (RuntimeException | Error e) {
-            log.error(LOG, "a question to {} for snapshots failed unexpectedly", member, e);
+            parts.log().error(LOG, "a question to {} for snapshots failed unexpectedly", member, e);
             return Offers.Response.failed("an unexpected failure");
         }
     }

@@ -2,6 +2,8 @@ package io.filereplication.snapshot;
 
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotOffer;
+import io.filereplication.fetch.FetchException;
+import io.filereplication.log.Reasons;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
@@ -27,6 +29,20 @@ record Offers(Map<NodeId, Response> responses) {
         public String toString() {
             return text;
         }
+    }
+
+    /**
+     * Says why a member sent no offer or no file. Returns the kind, and the reason if the kind does not explain the failure: {@code
+     * unreachable (No connection ...)}.
+     */
+    static String describe(FetchException failure) {
+        String kind = failure.kind().documentedName().replace('_', ' ');
+        return switch (failure.kind()) {
+            case UNREACHABLE, UNSUPPORTED_VERSION, BUSY -> kind + " (" + Reasons.of(failure) + ")";
+            case AUTHENTICATION ->
+                kind + " (" + Reasons.of(failure) + "; check that both have the same secret and cluster name)";
+            default -> kind;
+        };
     }
 
     Offers with(NodeId member, Response response) {

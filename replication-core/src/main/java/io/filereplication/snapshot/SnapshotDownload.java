@@ -99,13 +99,12 @@ public final class SnapshotDownload {
     /** A number that changes while this member makes progress, and the time of its last change. */
     private record Advance(long counter, long nanos) {}
 
-    private final Attempt.Parts parts;
+    private final Parts parts;
     private final OfferRequests requests;
     private final LocalCopies copies;
     /** Null if the members write snapshots by themselves. */
     private final @Nullable CheckpointOrders orders;
 
-    private final Path target;
     private final Scheduler scheduler;
     private final SerialExecutor owner;
     private final SerialExecutor jobs;
@@ -135,22 +134,27 @@ public final class SnapshotDownload {
     private final LongAdder receivedBytes = new LongAdder();
 
     /**
-     * Creates a download that does nothing yet.
+     * The parts of a download, which its requests and attempts share.
      *
-     * @param members the other members of the group, whose snapshots may be used. Called on any thread, and must not block
      * @param target the directory for the complete snapshot, on the file system of the store. Its parent exists
      * @param scheduler has {@link #WORKERS} workers or more for the best speed
      */
-    public SnapshotDownload(
+    public record Parts(
             SnapshotStore store,
             Fetcher fetcher,
             SnapshotPeers peers,
             OfferFilter filter,
-            Supplier<List<NodeId>> members,
             Path target,
             Scheduler scheduler,
-            NodeLog log) {
-        this(store, fetcher, peers, filter, members, null, List::of, target, scheduler, log);
+            NodeLog log) {}
+
+    /**
+     * Creates a download that does nothing yet.
+     *
+     * @param members the other members of the group, whose snapshots may be used. Called on any thread, and must not block
+     */
+    public SnapshotDownload(Parts parts, Supplier<List<NodeId>> members) {
+        this(parts, members, null, List::of);
     }
 
     /**
@@ -160,48 +164,25 @@ public final class SnapshotDownload {
      * @param localDirectories may have files of the snapshot, which are then copied instead of fetched. Called on a worker
      */
     public static SnapshotDownload onDemand(
-            SnapshotStore store,
-            Fetcher fetcher,
-            SnapshotPeers peers,
-            OfferFilter filter,
-            Supplier<List<NodeId>> members,
-            Supplier<List<Path>> localDirectories,
-            Path target,
-            Scheduler scheduler,
-            NodeLog log) {
-        CheckpointOrders orders = new CheckpointOrders(peers);
-        return new SnapshotDownload(
-                store, fetcher, peers, filter, members, orders, localDirectories, target, scheduler, log);
+            Parts parts, Supplier<List<NodeId>> members, Supplier<List<Path>> localDirectories) {
+        return new SnapshotDownload(parts, members, new CheckpointOrders(parts.peers()), localDirectories);
     }
 
     private SnapshotDownload(
-            SnapshotStore store,
-            Fetcher fetcher,
-            SnapshotPeers peers,
-            OfferFilter filter,
+            Parts parts,
             Supplier<List<NodeId>> members,
             @Nullable CheckpointOrders orders,
-            Supplier<List<Path>> localDirectories,
-            Path target,
-            Scheduler scheduler,
-            NodeLog log) {
-        this.scheduler = scheduler;
+            Supplier<List<Path>> localDirectories) {
+        this.parts = parts;
+        this.scheduler = parts.scheduler();
         this.owner = new SerialExecutor(scheduler);
         this.jobs = new SerialExecutor(scheduler);
-        this.requests = new OfferRequests(
-                peers,
-                (member, offers) ->
-                        isNeeded() ? filter.select(member, offers) : OfferFilter.Result.reject("was only sent a lease"),
-                members,
-                scheduler,
-                owner,
-                log,
-                this::onResponse);
-        this.parts = new Attempt.Parts(store, fetcher, requests::offers, scheduler, log);
-        this.copies = new LocalCopies(localDirectories, store);
+        OfferFilter filter = (member, offers) ->
+                isNeeded() ? parts.filter().select(member, offers) : OfferFilter.Result.reject("was only sent a lease");
+        this.requests = new OfferRequests(parts, filter, members, owner, this::onResponse);
+        this.copies = new LocalCopies(localDirectories, parts.store());
         this.orders = orders;
-        this.target = target;
-        this.log = log;
+        this.log = parts.log();
         this.advance = new Advance(0, scheduler.nanoTime());
     }
 
@@ -384,7 +365,7 @@ public final class SnapshotDownload {
             order();
         } else {
             enter(new Choosing());
-            runJob(() -> Attempt.best(useful, parts), this::fetch);
+            runJob(() -> Attempt.best(useful, parts, requests::offers), this::fetch);
         }
     }
 
@@ -418,13 +399,17 @@ public final class SnapshotDownload {
         }
         Fetching fetching = new Fetching(scheduler.nanoTime());
         Attempt attempt = new Attempt(
-                offer, parts, () -> index <= droppedUpTo() || summary.state() != fetching, receivedBytes::add);
+                offer,
+                parts,
+                requests::offers,
+                () -> index <= droppedUpTo() || summary.state() != fetching,
+                receivedBytes::add);
         chosen = attempt;
         bytesPerSecond = 0;
         enter(fetching);
         renewLease();
         renewLater(attempt, 1);
-        runJob(() -> attempt.run(copies, target), failure -> onFetched(fetching, attempt, failure));
+        runJob(() -> attempt.run(copies, parts.target()), failure -> onFetched(fetching, attempt, failure));
     }
 
     private void onFetched(Fetching fetching, Attempt attempt, Optional<String> failure) {
@@ -465,9 +450,9 @@ public final class SnapshotDownload {
         enter(new Idle());
         jobs.execute(() -> {
             try {
-                parts.store().abandon(target);
+                parts.store().abandon(parts.target());
             } catch (StorageException e) {
-                log.failure(LOG, "cannot delete the old snapshot in {}: {}", target, e.getMessage());
+                log.failure(LOG, "cannot delete the old snapshot in {}: {}", parts.target(), e.getMessage());
             }
         });
     }

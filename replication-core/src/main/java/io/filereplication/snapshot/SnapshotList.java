@@ -3,7 +3,7 @@ package io.filereplication.snapshot;
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;
 import io.filereplication.StorageException;
-import java.io.ByteArrayOutputStream;
+import io.filereplication.disk.Records;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
@@ -17,7 +17,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.regex.Pattern;
-import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -125,45 +124,33 @@ record SnapshotList(SnapshotId id, List<SnapshotFile> files) {
     }
 
     byte[] toBytes() throws StorageException {
-        ByteArrayOutputStream out = new ByteArrayOutputStream();
-        out.writeBytes(ByteBuffer.allocate(HEADER_BYTES)
-                .putLong(MAGIC)
-                .putInt(VERSION)
-                .putLong(id.term())
-                .putLong(id.index())
-                .putInt(files.size())
-                .array());
+        Records.Output out = new Records.Output();
+        out.number(MAGIC, Long.BYTES);
+        out.number(VERSION, Integer.BYTES);
+        out.number(id.term(), Long.BYTES);
+        out.number(id.index(), Long.BYTES);
+        out.number(files.size(), Integer.BYTES);
         for (SnapshotFile file : files) {
-            byte[] name = file.name().getBytes(StandardCharsets.UTF_8);
             String md5 = file.md5();
-            int length = Short.BYTES + name.length + Long.BYTES + Sha256.BYTES + 1 + (md5 == null ? 0 : MD5_BYTES);
-            ByteBuffer one =
-                    ByteBuffer.allocate(length).putShort((short) name.length).put(name);
-            one.putLong(file.sizeBytes());
-            file.sha256().write(one);
-            if (md5 == null) {
-                one.put((byte) 0);
-            } else {
-                one.put((byte) 1).put(HexFormat.of().parseHex(md5));
-            }
-            out.writeBytes(one.array());
+            out.text(file.name(), Short.BYTES);
+            out.number(file.sizeBytes(), Long.BYTES);
+            out.writeBytes(file.sha256().toBytes());
+            out.number(md5 == null ? 0 : 1, 1);
+            out.writeBytes(HexFormat.of().parseHex(md5 == null ? "" : md5));
         }
-        byte[] content = out.toByteArray();
-        if (content.length + Integer.BYTES > MAX_BYTES) {
+        out.number(Records.crc(ByteBuffer.wrap(out.toByteArray())), Integer.BYTES);
+        if (out.size() > MAX_BYTES) {
             throw new StorageException("Snapshot " + id + " cannot be sent: the list of its " + files.size()
                     + " files is longer than " + MAX_BYTES + " bytes");
         }
-        return ByteBuffer.allocate(content.length + Integer.BYTES)
-                .put(content)
-                .putInt(crc(content, content.length))
-                .array();
+        return out.toByteArray();
     }
 
     /** Parses a list from the disk or from a member. Throws if anything in it is not allowed. */
     static SnapshotList parse(byte[] bytes) throws StorageException {
         int end = bytes.length - Integer.BYTES;
         ByteBuffer in = ByteBuffer.wrap(bytes);
-        if (end < HEADER_BYTES || in.getInt(end) != crc(bytes, end) || in.getLong() != MAGIC) {
+        if (end < HEADER_BYTES || in.getInt(end) != Records.crc(in.slice(0, end)) || in.getLong() != MAGIC) {
             throw new StorageException("A list of a snapshot's files is damaged");
         }
         int version = in.getInt();
@@ -209,11 +196,5 @@ record SnapshotList(SnapshotId id, List<SnapshotFile> files) {
         in.get(md5);
         return new SnapshotFile(
                 name, sha256, size, hasMd5 == 0 ? null : HexFormat.of().formatHex(md5));
-    }
-
-    private static int crc(byte[] bytes, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, 0, length);
-        return (int) crc.getValue();
     }
 }

@@ -15,6 +15,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.disk.Records;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
@@ -240,10 +241,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 throw new StorageException("The list " + list + " is missing or too long");
             }
             ByteBuffer all = ByteBuffer.allocate((int) in.stamp().sizeBytes());
-            while (all.hasRemaining()) {
-                if (in.read(all, all.position()) < 0) {
-                    throw new StorageException("The list " + list + " was truncated");
-                }
+            if (!Records.fill(in, all, 0)) {
+                throw new StorageException("The list " + list + " was truncated");
             }
             return all.array();
         }
@@ -266,7 +265,6 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         byte[] bytes = list.toBytes();
         Sha256 sha256 = Sha256.of(Sha256.newDigest().digest(bytes));
         Snapshot snapshot = snapshotOf(list, sha256, bytes.length);
-        boolean isOffered = false;
         try {
             if (files.get(sha256, bytes.length) == null) {
                 String written = files.nextLink();
@@ -274,11 +272,9 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 files.move(written, Content.of(sha256, placeOf(list.id(), sha256), stamp), snapshot.pin());
                 disk.sync(LISTS);
             }
-            isOffered = true;
-        } finally {
-            if (!isOffered) {
-                files.release(snapshot.pin());
-            }
+        } catch (Throwable e) {
+            files.release(snapshot.pin());
+            throw e;
         }
         synchronized (this) {
             Snapshot before = snapshots.put(snapshot.id(), snapshot);

@@ -101,15 +101,16 @@ final class CheckpointSourceTest {
         var unusedB = new Member(B);
         store = SnapshotStore.open(directory.resolve("self"), scheduler, CLOCK, log);
         download = SnapshotDownload.onDemand(
-                store,
-                peers,
-                this::offers,
-                (member, offers) -> filter.select(member, offers),
+                new SnapshotDownload.Parts(
+                        store,
+                        peers,
+                        this::offers,
+                        (member, offers) -> filter.select(member, offers),
+                        target(),
+                        scheduler,
+                        log),
                 () -> List.of(A, B),
-                () -> List.of(directory.resolve("missing"), live()),
-                target(),
-                scheduler,
-                log);
+                () -> List.of(directory.resolve("missing"), live()));
     }
 
     private List<SnapshotOffer> offers(NodeId member, @Nullable SnapshotId needed) throws FetchException {

@@ -55,14 +55,15 @@ final class SnapshotDownloadTest {
     private void begin() throws Exception {
         store = SnapshotStore.open(directory.resolve("self"), scheduler, CLOCK, log);
         download = new SnapshotDownload(
-                store,
-                peers,
-                peers,
-                (member, offers) -> OfferFilter.Result.accept(offers),
-                () -> List.copyOf(peers.stores.keySet()),
-                target(),
-                scheduler,
-                log);
+                new SnapshotDownload.Parts(
+                        store,
+                        peers,
+                        peers,
+                        (member, offers) -> OfferFilter.Result.accept(offers),
+                        target(),
+                        scheduler,
+                        log),
+                () -> List.copyOf(peers.stores.keySet()));
     }
 
     @AfterEach

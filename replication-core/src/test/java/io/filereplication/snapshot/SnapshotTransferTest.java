@@ -178,14 +178,15 @@ final class SnapshotTransferTest {
                         scheduler,
                         new Random(-1))) {
             SnapshotDownload download = new SnapshotDownload(
-                    store,
-                    fetcher,
-                    fetcher,
-                    (member, offers) -> OfferFilter.Result.accept(offers),
-                    () -> members.stream().map(member -> member.id).toList(),
-                    target,
-                    scheduler,
-                    NodeLog.of(ME, ServingNode.GROUP, scheduler));
+                    new SnapshotDownload.Parts(
+                            store,
+                            fetcher,
+                            fetcher,
+                            (member, offers) -> OfferFilter.Result.accept(offers),
+                            target,
+                            scheduler,
+                            NodeLog.of(ME, ServingNode.GROUP, scheduler)),
+                    () -> members.stream().map(member -> member.id).toList());
             download.need(100);
             scheduler.advance(Duration.ofMillis(100));
 
