@@ -1,6 +1,7 @@
 package io.filereplication.manifest;
 
 import io.filereplication.FilePath;
+import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.DirectoryStream;
@@ -16,8 +17,6 @@ import java.util.stream.IntStream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
-import org.apache.ratis.server.raftlog.segmented.LogSegment;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.util.SizeInBytes;
 import org.jspecify.annotations.Nullable;
@@ -177,13 +176,7 @@ public final class RaftDirectory {
             return;
         }
         try {
-            LogSegment.readSegmentFile(
-                    file.toFile(),
-                    LogSegmentPath.matchLogSegment(file).getStartEnd(),
-                    maxEntry,
-                    CorruptionPolicy.EXCEPTION,
-                    null,
-                    entry -> examineEntry(entry, file));
+            LogSegments.read(LogSegmentPath.matchLogSegment(file), maxEntry, entry -> examineEntry(entry, file));
         } catch (IOException | IllegalStateException e) {
             LOG.debug("The reader of the log will report the damage of {}", file, e);
         }

@@ -8,6 +8,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.manifest.UnsupportedSnapshotException;
+import io.filereplication.workaround.LogSegments;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -21,12 +22,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
-import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.server.raftlog.segmented.LogSegment;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
@@ -121,13 +121,7 @@ final class StoredLog {
         for (LogSegmentPath segment : segments()) {
             List<LogEntryProto> entries = new ArrayList<>();
             try {
-                LogSegment.readSegmentFile(
-                        segment.getPath().toFile(),
-                        segment.getStartEnd(),
-                        maxEntry,
-                        CorruptionPolicy.EXCEPTION,
-                        null,
-                        entries::add);
+                LogSegments.read(segment, maxEntry, entries::add);
             } catch (IOException | IllegalStateException e) {
                 if (!Files.isReadable(segment.getPath())) {
                     throw new IOException("This user may not read " + segment.getPath() + ": change its owner", e);
@@ -220,25 +214,25 @@ final class StoredLog {
 
     /** The ids of the voters and listeners in the last configuration, sorted. */
     List<String> members() {
-        RaftConfigurationProto last = configuration.getConfigurationEntry();
-        return Stream.of(last.getPeersList(), last.getOldPeersList(), last.getListenersList())
-                .flatMap(List::stream)
-                .map(peer -> peer.getId().toStringUtf8())
+        return peers().map(peer -> peer.getId().toStringUtf8())
                 .distinct()
                 .sorted()
                 .toList();
     }
 
-    /** The member with this id in the last configuration, with its role there. */
-    Optional<RaftPeer> member(RaftPeerId id) {
+    private Stream<RaftPeerProto> peers() {
         RaftConfigurationProto last = configuration.getConfigurationEntry();
         return Stream.of(last.getPeersList(), last.getOldPeersList(), last.getListenersList())
-                .flatMap(List::stream)
-                .filter(peer -> peer.getId().equals(id.toByteString()))
+                .flatMap(List::stream);
+    }
+
+    /** The member with this id in the last configuration, with its role there. */
+    Optional<RaftPeer> member(RaftPeerId id) {
+        List<RaftPeerProto> listeners = configuration.getConfigurationEntry().getListenersList();
+        return peers().filter(peer -> peer.getId().equals(id.toByteString()))
                 .findFirst()
                 .map(peer -> RaftPeer.newBuilder(ProtoUtils.toRaftPeer(peer))
-                        .setStartupRole(
-                                last.getListenersList().contains(peer) ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER)
+                        .setStartupRole(listeners.contains(peer) ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER)
                         .build());
     }
 

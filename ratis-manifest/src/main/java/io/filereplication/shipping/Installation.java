@@ -303,7 +303,8 @@ final class Installation {
         return VARYING.matcher(name.replaceFirst("(\\.md5|\\.tmp)+$", "")).replaceAll("#");
     }
 
-    private static List<String> names(Path in) {
+    /** The names in a directory; none if it cannot be read. */
+    static List<String> names(Path in) {
         String[] names = in.toFile().list();
         return names == null ? List.of() : List.of(names);
     }

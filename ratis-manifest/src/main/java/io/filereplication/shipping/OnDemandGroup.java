@@ -397,7 +397,7 @@ public final class OnDemandGroup {
 
     /** Begins again as after a restart. The store keeps the files, and the gate lets the leader wait meanwhile. */
     private void reopenLater() {
-        scheduler.schedule(RETRY_PAUSE, () -> scheduler.executeSoon(this::reopen));
+        scheduler.executeAfter(RETRY_PAUSE, this::reopen);
     }
 
     private void reopen() {

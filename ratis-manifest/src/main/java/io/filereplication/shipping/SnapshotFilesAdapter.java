@@ -2,7 +2,6 @@ package io.filereplication.shipping;
 
 import io.filereplication.SnapshotId;
 import io.filereplication.log.NodeLog;
-import java.io.File;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.Path;
@@ -181,11 +180,8 @@ final class SnapshotFilesAdapter implements ApplicationState {
     }
 
     private static boolean hasSingleFileSnapshot(Path directory) {
-        File[] found = directory
-                .toFile()
-                .listFiles((in, name) ->
-                        SimpleStateMachineStorage.SNAPSHOT_REGEX.matcher(name).matches());
-        return found != null && found.length > 0;
+        return Installation.names(directory).stream()
+                .anyMatch(SimpleStateMachineStorage.SNAPSHOT_REGEX.asMatchPredicate());
     }
 
     /** Returns null if the state machine has loaded this snapshot. */

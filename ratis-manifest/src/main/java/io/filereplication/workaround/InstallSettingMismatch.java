@@ -58,7 +58,7 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
     }
 
     @Override
-    InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
         RaftGroupId group =
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId());
         if (request.hasSnapshotChunk() == expectsChunks

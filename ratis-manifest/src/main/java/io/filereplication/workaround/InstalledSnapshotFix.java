@@ -62,7 +62,7 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
     }
 
     @Override
-    InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
         if (!isReadyFor(request)) {
             call.reject("Removes log entries that were never committed");
         }

@@ -32,7 +32,7 @@ public final class LeavingLeaderFix extends SnapshotInterceptor {
     }
 
     @Override
-    InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
         if (!isFromLeavingLeader(request)) {
             return request;
         }

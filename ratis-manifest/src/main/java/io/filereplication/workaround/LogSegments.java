@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -133,19 +134,19 @@ public final class LogSegments {
     /** The first entry of the file and the last one. */
     private List<LogEntryProto> entries(Segment segment) throws IOException {
         List<LogEntryProto> ends = new ArrayList<>();
-        LogSegment.readSegmentFile(
-                segment.path().toFile(),
-                segment.file().getStartEnd(),
-                limit,
-                CorruptionPolicy.EXCEPTION,
-                null,
-                entry -> {
-                    if (ends.size() > 1) {
-                        ends.remove(1);
-                    }
-                    ends.add(entry);
-                });
+        read(segment.file(), limit, entry -> {
+            if (ends.size() > 1) {
+                ends.remove(1);
+            }
+            ends.add(entry);
+        });
         return ends;
+    }
+
+    /** Passes the entries of a file to {@code each}, and throws at the first damaged one. */
+    public static void read(LogSegmentPath file, SizeInBytes limit, Consumer<LogEntryProto> each) throws IOException {
+        LogSegment.readSegmentFile(
+                file.getPath().toFile(), file.getStartEnd(), limit, CorruptionPolicy.EXCEPTION, null, each);
     }
 
     /**

@@ -9,10 +9,10 @@ import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.thirdparty.io.grpc.Status;
 
-/** Decides about each request to install a snapshot before Ratis sees it. All other requests pass. */
-abstract class SnapshotInterceptor implements ServerInterceptor {
+/** Decides about each request to install a snapshot before Ratis sees it. All other requests pass. Not for programs. */
+public abstract class SnapshotInterceptor implements ServerInterceptor {
     /** Returns the request that Ratis gets, unless this method has rejected the call. */
-    abstract InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call);
+    protected abstract InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call);
 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(
@@ -24,7 +24,7 @@ abstract class SnapshotInterceptor implements ServerInterceptor {
      * After a rejection, Ratis sees neither a later request nor the end of the requests, because it would reply on a closed call. gRPC calls the
      * methods one after another.
      */
-    final class Call<Q> extends SimpleForwardingServerCallListener<Q> {
+    protected final class Call<Q> extends SimpleForwardingServerCallListener<Q> {
         private final ServerCall<Q, ?> call;
         private boolean isRejected;
 
