@@ -61,10 +61,9 @@ final class Body implements AutoCloseable {
         change = files.change();
         try {
             file = change.create(path, Math.max(0, sizeHint));
-        } finally {
-            if (file == null) {
-                close();
-            }
+        } catch (Throwable e) {
+            close();
+            throw e;
         }
     }
 

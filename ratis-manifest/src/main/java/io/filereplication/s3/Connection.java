@@ -35,7 +35,7 @@ import org.slf4j.LoggerFactory;
  * idle or too slow. A client that closes only its own side still gets its replies. Only the connection's event loop calls this class.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
-final class Connection extends ChannelInboundHandlerAdapter {
+final class Connection extends ChannelInboundHandlerAdapter implements Exchange.Events {
     static final int MAX_LINE_BYTES = 12 * 1024;
     static final int MAX_HEADER_BYTES = 16 * 1024;
     /** A header takes over 100 bytes of heap, however short it is. */
@@ -166,30 +166,7 @@ final class Connection extends ChannelInboundHandlerAdapter {
             HttpObject next = backlog.remove();
             if (next instanceof HttpRequest head) {
                 waitedTicks = 0;
-                exchange = new Exchange(shared, channel, head, new Exchange.Events() {
-                    @Override
-                    public void progressed(long replyBytes) {
-                        waitedTicks = 0;
-                        unreadBytes = Math.min(MAX_UNREAD_BYTES, unreadBytes + replyBytes);
-                    }
-
-                    @Override
-                    public void changed() {
-                        updateReading();
-                    }
-
-                    @Override
-                    public void ended() {
-                        exchange = null;
-                        unreadBytes = 0;
-                        waitedTicks = 0;
-                        dispatch();
-                        if (holdsRecords) {
-                            // Later, because the TLS handler may be in the middle of a write.
-                            ReplySender.onLoop(channel, Connection.this::releaseRecords);
-                        }
-                    }
-                });
+                exchange = new Exchange(shared, channel, head, this);
                 exchange.begin();
             }
             if (next instanceof HttpContent content) {
@@ -208,13 +185,32 @@ final class Connection extends ChannelInboundHandlerAdapter {
         updateReading();
     }
 
+    @Override
+    public void progressed(long replyBytes) {
+        waitedTicks = 0;
+        unreadBytes = Math.min(MAX_UNREAD_BYTES, unreadBytes + replyBytes);
+    }
+
+    @Override
+    public void ended() {
+        exchange = null;
+        unreadBytes = 0;
+        waitedTicks = 0;
+        dispatch();
+        if (holdsRecords) {
+            // Later, because the TLS handler may be in the middle of a write.
+            ReplySender.onLoop(channel, this::releaseRecords);
+        }
+    }
+
     private void releaseRecords() {
         holdsRecords = false;
         channel.pipeline().fireChannelRead(Unpooled.EMPTY_BUFFER);
         updateReading();
     }
 
-    private void updateReading() {
+    @Override
+    public void updateReading() {
         channel.config().setAutoRead(backlog.isEmpty() && !holdsRecords && (exchange == null || exchange.wantsBytes()));
     }
 

@@ -54,7 +54,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         void progressed(long replyBytes);
 
         /** {@link Exchange#wantsBytes} may have changed. */
-        void changed();
+        void updateReading();
 
         /** The reply is sent, and the next request may begin. */
         void ended();
@@ -263,7 +263,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
                 failure = failure == null ? logged(thrown) : failure;
             }
             proceed();
-            events.changed();
+            events.updateReading();
         }));
     }
 

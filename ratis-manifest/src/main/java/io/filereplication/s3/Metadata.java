@@ -37,8 +37,10 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>S3's 2 KB of metadata leave no space for the ETag. A text that is too long is therefore deflated, and stored in {@code s3.z0},
  * {@code s3.z1} and so on, with seven bits in each character.
+ *
+ * @param packed the attributes that contain the headers
  */
-final class Metadata {
+record Metadata(Map<String, String> packed) {
     /** The parameters with which a GET replaces content headers. */
     static final String OVERRIDES = "response-content-type response-cache-control response-content-disposition"
             + " response-content-encoding response-content-language response-expires";
@@ -71,13 +73,6 @@ final class Metadata {
             Attributes.MAX_TOTAL_BYTES - ETag.ATTRIBUTE.length() - ETag.MAX_BYTES - TIME.length() - 14;
 
     static final Metadata NONE = new Metadata(Map.of());
-
-    /** The attributes that contain the headers. */
-    private final Map<String, String> packed;
-
-    private Metadata(Map<String, String> packed) {
-        this.packed = packed;
-    }
 
     /** Returns the metadata that a request sets. Rejects metadata that does not fit. */
     static Metadata of(Request request) throws S3Exception {

@@ -35,34 +35,19 @@ import org.jspecify.annotations.Nullable;
  * <p>Complete and Abort each delete the file {@link Upload#open} and expect its entry, so the log lets only one of them happen. The parts
  * are deleted afterwards, because 10,000 of them do not fit into the same change. {@link UploadCleaner} deletes parts that were left.
  */
-final class Uploads {
+record Uploads(
+        FileReplication files,
+        Namespace namespace,
+        ObjectReads reads,
+        UploadCleaner cleaner,
+        Workers workers,
+        InstantSource clock) {
     private static final long MIN_PART_BYTES = 5 << 20;
     private static final int COPY_BYTES = 1 << 20;
     /** The attribute of an open upload with the algorithm that each part must use. */
     private static final String PART_CHECKSUM = "s3.checksum";
 
-    private final FileReplication files;
-    private final Namespace namespace;
-    private final ObjectReads reads;
-    private final UploadCleaner cleaner;
-    private final Workers workers;
-    private final InstantSource clock;
-    private final SecureRandom random = new SecureRandom();
-
-    Uploads(
-            FileReplication files,
-            Namespace namespace,
-            ObjectReads reads,
-            UploadCleaner cleaner,
-            Workers workers,
-            InstantSource clock) {
-        this.files = files;
-        this.namespace = namespace;
-        this.reads = reads;
-        this.cleaner = cleaner;
-        this.workers = workers;
-        this.clock = clock;
-    }
+    private static final SecureRandom RANDOM = new SecureRandom();
 
     CompletableFuture<Reply> create(Request request) throws S3Exception, StorageException {
         ObjectName object = ObjectName.of(request);
@@ -77,7 +62,7 @@ final class Uploads {
             attributes.put(PART_CHECKSUM, algorithm);
         }
         HexFormat hex = HexFormat.of();
-        Upload upload = new Upload(object, hex.toHexDigits(clock.millis()) + hex.toHexDigits(random.nextLong()));
+        Upload upload = new Upload(object, hex.toHexDigits(clock.millis()) + hex.toHexDigits(RANDOM.nextLong()));
         Reply reply = Reply.of(describe("InitiateMultipartUploadResult", object).add("UploadId", upload.id()));
         if (algorithm != null) {
             reply.with("x-amz-checksum-algorithm", algorithm);
