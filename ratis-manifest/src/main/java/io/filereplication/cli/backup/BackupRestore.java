@@ -15,7 +15,6 @@ import io.filereplication.node.backup.BackupCheck;
 import io.filereplication.node.backup.BackupCheck.Found;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
@@ -177,20 +176,16 @@ final class BackupRestore {
         PathsProto.Builder files = PathsProto.newBuilder();
         unconfirmed.forEach(step -> files.addPaths(Operation.bytes(step.path())));
         Set<ByteString> lacking = new HashSet<>();
-        try (ControlClient client = command.node.connect()) {
-            DoneProto done = client.runIfKnown(
-                    RequestProto.newBuilder().setLacking(files).build(), reply -> {
-                        if (reply.hasFinding()) {
-                            lacking.add(reply.getFinding().getPath());
-                        } else {
-                            Progress.NONE.show(reply, streams);
-                        }
-                    });
-            canConfirm = done != null;
-            if (done != null && done.containsTotals("history_high")) {
-                history = new UUID(done.getTotalsOrThrow("history_high"), done.getTotalsOrThrow("history_low"))
-                        .toString();
+        DoneProto done = command.node.runIfKnown(RequestProto.newBuilder().setLacking(files), reply -> {
+            if (reply.hasFinding()) {
+                lacking.add(reply.getFinding().getPath());
+            } else {
+                Progress.NONE.show(reply, streams);
             }
+        });
+        canConfirm = done != null;
+        if (done != null && done.containsTotals("history_high")) {
+            history = new UUID(done.getTotalsOrThrow("history_high"), done.getTotalsOrThrow("history_low")).toString();
         }
         return lacking;
     }

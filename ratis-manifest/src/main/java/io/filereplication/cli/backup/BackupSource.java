@@ -8,6 +8,7 @@ import io.filereplication.cli.read.LsCommand;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.NodeOption;
 import io.filereplication.cli.session.Registered;
+import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.sync.Comparison;
 import io.filereplication.cli.sync.Comparison.Action;
@@ -51,7 +52,7 @@ final class BackupSource implements Comparison.Source<FileEntry> {
     }
 
     private String newStart(String to) throws CommandFailure {
-        String directory = RestoredPaths.path(to).value() + "/";
+        String directory = Name.of(to).prefix();
         if (!isOneFile) {
             return directory;
         }
@@ -151,7 +152,7 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         }
 
         @Override
-        public @Nullable Registered next() throws CommandFailure {
+        public @Nullable Registered next() throws CommandFailure, IOException {
             while (page.isEmpty() && !ranges.isEmpty()) {
                 Range range = ranges.getFirst();
                 try (ControlClient client = node.connect()) {

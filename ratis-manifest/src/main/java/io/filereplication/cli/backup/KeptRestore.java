@@ -18,7 +18,6 @@ import io.filereplication.node.control.PathOutcome;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Comparator;
@@ -75,8 +74,6 @@ final class KeptRestore {
             int code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
             report();
             return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
-        } catch (UncheckedIOException e) {
-            throw e.getCause();
         }
     }
 
@@ -92,28 +89,23 @@ final class KeptRestore {
     }
 
     /** Returns false if the node has an older build. */
-    private boolean choose(Parts parts) throws CommandFailure {
-        VersionsProto.Builder request = VersionsProto.newBuilder();
-        request.addAllRestored(paths.outermost());
+    private boolean choose(Parts parts) throws CommandFailure, IOException {
+        VersionsProto.Builder request = VersionsProto.newBuilder().addAllRestored(paths.outermost());
         KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, parts));
-        try (ControlClient client = command.node.connect()) {
-            var done = client.runIfKnown(
-                    RequestProto.newBuilder().setVersions(request).build(), reply -> {
-                        if (reply.hasFinding()) {
-                            outdated.add(
-                                    FilePath.ofUtf8(reply.getFinding().getPath().toByteArray()));
-                        } else if (reply.hasDeleted()) {
-                            versions.accept(reply);
-                        } else {
-                            Progress.NONE.show(reply, streams);
-                        }
-                    });
-            versions.end();
-            return done != null;
-        }
+        var done = command.node.runIfKnown(RequestProto.newBuilder().setVersions(request), reply -> {
+            if (reply.hasFinding()) {
+                outdated.add(Operation.path(reply.getFinding().getPath()));
+            } else if (reply.hasDeleted()) {
+                versions.accept(reply);
+            } else {
+                Progress.NONE.show(reply, streams);
+            }
+        });
+        versions.end();
+        return done != null;
     }
 
-    private void choose(List<KeptVersions.Version> ofPath, Parts parts) throws CommandFailure {
+    private void choose(List<KeptVersions.Version> ofPath, Parts parts) throws CommandFailure, IOException {
         FilePath path = ofPath.get(0).entry().path();
         KeptVersions.Version chosen = ofPath.stream()
                 .filter(this::isWanted)
@@ -142,11 +134,7 @@ final class KeptRestore {
         if (command.dryRun) {
             command.printPlan(path, present == null ? "restored" : "replaced");
         }
-        try {
-            parts.add(Operation.restoreKept(chosen.entry(), present));
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
+        parts.add(Operation.restoreKept(chosen.entry(), present));
     }
 
     private boolean isWanted(KeptVersions.Version version) {
@@ -165,7 +153,7 @@ final class KeptRestore {
         }
     }
 
-    private void requireUnregistered() throws CommandFailure {
+    private void requireUnregistered() throws CommandFailure, IOException {
         for (String path : unrestored) {
             if (RestoredPaths.isDirectory(path) || command.version != null || outdated.contains(Paths.file(path))) {
                 continue;

@@ -1,18 +1,20 @@
 package io.filereplication.cli.backup;
 
 import io.filereplication.FileEntry;
+import io.filereplication.cli.session.Spool;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.proto.ControlProtocol.DeletedFileProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Receives the deleted and replaced versions that a node keeps, and passes them on one path at a time. Not thread-safe. */
-final class KeptVersions implements ControlClient.Replies {
+final class KeptVersions implements ControlClient.Replies<IOException> {
     /**
      * An earlier version of a path.
      *
@@ -21,21 +23,16 @@ final class KeptVersions implements ControlClient.Replies {
      */
     record Version(FileEntry entry, Instant at, @Nullable FileEntry present) {}
 
-    /** Receives the versions of one path, the oldest first. There is at least one. */
-    @FunctionalInterface
-    interface OfPath {
-        void accept(List<Version> versions) throws CommandFailure;
-    }
-
-    private final OfPath each;
+    private final Spool.Sink<List<Version>> each;
     private final List<Version> ofPath = new ArrayList<>();
 
-    KeptVersions(OfPath each) {
+    /** {@code each} receives the versions of one path, the oldest first. There is at least one. */
+    KeptVersions(Spool.Sink<List<Version>> each) {
         this.each = each;
     }
 
     @Override
-    public void accept(ReplyProto reply) throws CommandFailure {
+    public void accept(ReplyProto reply) throws CommandFailure, IOException {
         for (DeletedFileProto file : reply.getDeleted().getFilesList()) {
             FileEntry entry = ManifestCodec.entry(file.getEntry());
             if (!ofPath.isEmpty() && !ofPath.get(0).entry().path().equals(entry.path())) {
@@ -49,7 +46,7 @@ final class KeptVersions implements ControlClient.Replies {
     }
 
     /** Passes on the last path. */
-    void end() throws CommandFailure {
+    void end() throws CommandFailure, IOException {
         if (!ofPath.isEmpty()) {
             each.accept(List.copyOf(ofPath));
             ofPath.clear();

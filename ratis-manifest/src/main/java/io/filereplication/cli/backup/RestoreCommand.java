@@ -7,7 +7,6 @@ import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.DeletedProto;
@@ -148,31 +147,21 @@ public final class RestoreCommand extends ControlCommand {
         report(Json.of("path", path.value()).put("would_be", action), path + " would be " + action);
     }
 
-    private int list(String prefix) throws CommandFailure {
+    private int list(String prefix) throws CommandFailure, IOException {
         KeptVersions versions = new KeptVersions(this::print);
         // Scripts pass the paths of --json to restore, which rejects a registered one without --replace.
-        boolean isListed = (replace || !output.json) && listVersions(prefix, versions);
+        var all =
+                RequestProto.newBuilder().setVersions(VersionsProto.newBuilder().setPrefix(prefix));
+        boolean isListed = (replace || !output.json) && node.runIfKnown(all, versions) != null;
         if (!isListed) {
-            try (ControlClient client = node.connect()) {
-                client.run(
-                        RequestProto.newBuilder()
-                                .setDeleted(DeletedProto.newBuilder().setPrefix(prefix))
-                                .build(),
-                        versions);
-            }
+            node.run(
+                    RequestProto.newBuilder()
+                            .setDeleted(DeletedProto.newBuilder().setPrefix(prefix)),
+                    versions);
         }
         versions.end();
         streams.requireWritten();
         return ExitCode.OK.number();
-    }
-
-    private boolean listVersions(String prefix, KeptVersions versions) throws CommandFailure {
-        RequestProto request = RequestProto.newBuilder()
-                .setVersions(VersionsProto.newBuilder().setPrefix(prefix))
-                .build();
-        try (ControlClient client = node.connect()) {
-            return client.runIfKnown(request, versions) != null;
-        }
     }
 
     private void print(List<KeptVersions.Version> ofPath) {

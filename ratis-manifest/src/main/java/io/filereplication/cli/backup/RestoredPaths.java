@@ -1,7 +1,7 @@
 package io.filereplication.cli.backup;
 
 import io.filereplication.FilePath;
-import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.node.control.CommandFailure;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
@@ -18,7 +18,7 @@ final class RestoredPaths {
 
     RestoredPaths(List<String> arguments) throws CommandFailure {
         for (String argument : arguments) {
-            FilePath unused = path(argument);
+            Name unused = Name.of(argument);
         }
         named = new LinkedHashSet<>(arguments);
         unmatched = new LinkedHashSet<>(arguments);
@@ -26,10 +26,6 @@ final class RestoredPaths {
 
     static boolean isDirectory(String argument) {
         return argument.endsWith("/");
-    }
-
-    static FilePath path(String argument) throws CommandFailure {
-        return Paths.file(isDirectory(argument) ? argument.substring(0, argument.length() - 1) : argument);
     }
 
     Set<String> named() {

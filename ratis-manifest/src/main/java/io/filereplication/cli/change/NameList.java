@@ -2,6 +2,7 @@ package io.filereplication.cli.change;
 
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
+import io.filereplication.cli.session.Spool.Sink;
 import io.filereplication.node.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -34,8 +35,8 @@ public final class NameList {
 
     private final String list;
     private final Streams streams;
-    private final Names names;
-    private final InvalidNames invalid;
+    private final Sink<String> names;
+    private final Sink<String> invalid;
     private final byte[] name = new byte[MAX_NAME_BYTES];
     private int length;
     private long number = 1;
@@ -43,34 +44,28 @@ public final class NameList {
     private byte previous;
     private int warnings;
 
-    private NameList(String list, Streams streams, Names names, InvalidNames invalid) {
+    private NameList(String list, Streams streams, Sink<String> names, Sink<String> invalid) {
         this.list = list;
         this.streams = streams;
         this.names = names;
         this.invalid = invalid;
     }
 
-    /** Receives the names of a list in their order. Empty names are skipped. */
-    @FunctionalInterface
-    public interface Names {
-        void accept(String name) throws CommandFailure, IOException;
-    }
-
-    /** Receives the names that are not valid UTF-8, with U+FFFD in place of the invalid bytes. */
-    @FunctionalInterface
-    public interface InvalidNames {
-        void accept(String name) throws CommandFailure;
-    }
-
     /** Reads the file {@code list}, or the standard input if {@code list} is '-'. Fails at a name that is not valid UTF-8. */
-    static void each(String list, Streams streams, Names names) throws CommandFailure, IOException {
+    static void each(String list, Streams streams, Sink<String> names) throws CommandFailure, IOException {
         each(list, streams, names, name -> {
             throw ExitCode.USAGE.because(
                     "The list has the name '" + Paths.printable(name) + "', which is not valid UTF-8: leave it out");
         });
     }
 
-    public static void each(String list, Streams streams, Names names, InvalidNames invalid)
+    /**
+     * Like the other {@code each}, but goes on after a name that is not valid UTF-8.
+     *
+     * @param names receives the names in their order. Empty names are skipped
+     * @param invalid receives the names that are not valid UTF-8, with U+FFFD in place of the invalid bytes
+     */
+    public static void each(String list, Streams streams, Sink<String> names, Sink<String> invalid)
             throws CommandFailure, IOException {
         if (list.equals(Operation.STANDARD_INPUT)) {
             new NameList("the standard input", streams, names, invalid).read(streams.in());

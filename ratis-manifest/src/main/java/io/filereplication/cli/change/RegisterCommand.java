@@ -41,11 +41,8 @@ public final class RegisterCommand extends ControlCommand {
             throw ExitCode.USAGE.because(
                     "No path begins with '/': give the part of " + prefix + " below the node's directory of files");
         }
-        RegisterProto register = RegisterProto.newBuilder()
-                .setPrefix(prefix)
-                .putAllAttributes(attributes.all())
-                .build();
-        int code = run(RequestProto.newBuilder().setRegister(register).build(), this::print, this::sentence);
+        var register = RegisterProto.newBuilder().setPrefix(prefix).putAllAttributes(attributes.all());
+        int code = run(RequestProto.newBuilder().setRegister(register), this::print, this::sentence);
         streams.requireWritten();
         return code;
     }

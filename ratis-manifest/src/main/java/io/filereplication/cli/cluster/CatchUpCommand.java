@@ -31,9 +31,8 @@ public final class CatchUpCommand extends ControlCommand {
 
     @Override
     public Integer call() throws CommandFailure {
-        CatchUpProto catchUp =
-                CatchUpProto.newBuilder().setWaitMillis(wait.toMillis()).build();
-        return run(RequestProto.newBuilder().setCatchUp(catchUp).build(), finding -> {}, this::sentence);
+        CatchUpProto.Builder catchUp = CatchUpProto.newBuilder().setWaitMillis(wait.toMillis());
+        return run(RequestProto.newBuilder().setCatchUp(catchUp), finding -> {}, this::sentence);
     }
 
     private String sentence(Map<String, Long> totals) {

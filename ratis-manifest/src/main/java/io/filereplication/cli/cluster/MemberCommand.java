@@ -63,16 +63,15 @@ public final class MemberCommand {
         @Override
         public Integer call() throws CommandFailure {
             RaftPeer peer = PeerText.requireTwoPorts(PeerText.parse(member));
-            JoinProto join = JoinProto.newBuilder()
+            JoinProto.Builder join = JoinProto.newBuilder()
                     .setId(peer.getId().toString())
                     .setAddress(peer.getAddress())
                     .setDataStreamAddress(peer.getDataStreamAddress())
                     .setWaitMillis(wait.toMillis())
-                    .setForce(force)
-                    .build();
+                    .setForce(force);
             RequestProto.Builder request = RequestProto.newBuilder();
             return run(
-                    (listener ? request.setAddListener(join) : request.setAddMember(join)).build(),
+                    listener ? request.setAddListener(join) : request.setAddMember(join),
                     finding -> {},
                     totals -> peer.getId() + (listener ? " is a listener" : " is a member") + voters(totals));
         }
@@ -89,13 +88,12 @@ public final class MemberCommand {
 
         @Override
         public Integer call() throws CommandFailure {
-            LeaveProto leave = LeaveProto.newBuilder()
+            LeaveProto.Builder leave = LeaveProto.newBuilder()
                     .setId(member)
                     .setWaitMillis(wait.toMillis())
-                    .setForce(force)
-                    .build();
+                    .setForce(force);
             return run(
-                    RequestProto.newBuilder().setRemoveMember(leave).build(),
+                    RequestProto.newBuilder().setRemoveMember(leave),
                     finding -> {},
                     totals -> member + " is not a member" + voters(totals));
         }
@@ -113,9 +111,7 @@ public final class MemberCommand {
         @Override
         public Integer call() throws CommandFailure {
             return run(
-                    RequestProto.newBuilder()
-                            .setEnableFormat(EnableFormatProto.getDefaultInstance())
-                            .build(),
+                    RequestProto.newBuilder().setEnableFormat(EnableFormatProto.getDefaultInstance()),
                     finding -> {},
                     totals -> "Log format " + totals.getOrDefault("format", 0L)
                             + " is enabled. This is the newest one of this node's build");

@@ -75,14 +75,13 @@ public final class VerifyCommand extends ControlCommand {
 
     @Override
     public Integer call() throws CommandFailure {
-        VerifyProto verify = VerifyProto.newBuilder()
+        VerifyProto.Builder verify = VerifyProto.newBuilder()
                 .setPrefix(prefix)
                 .setBytesPerSecond(rate)
                 .setWaitMillis(wait.toMillis())
                 .setAccept(accept && (prefix.isEmpty() || guardsPrefix()))
-                .setForce(force)
-                .build();
-        int code = run(RequestProto.newBuilder().setVerify(verify).build(), this::print, VerifyCommand::sentence);
+                .setForce(force);
+        int code = run(RequestProto.newBuilder().setVerify(verify), this::print, VerifyCommand::sentence);
         streams.requireWritten();
         return code;
     }

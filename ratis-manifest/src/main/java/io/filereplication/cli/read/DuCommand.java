@@ -12,6 +12,7 @@ import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.status.NodeStatus;
+import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import org.jspecify.annotations.Nullable;
@@ -64,7 +65,7 @@ public final class DuCommand extends ControlCommand {
     }
 
     @Override
-    public Integer call() throws CommandFailure {
+    public Integer call() throws CommandFailure, IOException {
         if (depth < 0) {
             throw ExitCode.USAGE.because("--depth is " + depth + ": give at least 0");
         }

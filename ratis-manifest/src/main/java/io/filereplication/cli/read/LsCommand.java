@@ -6,12 +6,14 @@ import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
+import io.filereplication.cli.session.Spool;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.ListProto;
+import java.io.IOException;
 import java.util.List;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -49,7 +51,7 @@ public final class LsCommand extends ControlCommand {
     }
 
     @Override
-    public Integer call() throws CommandFailure {
+    public Integer call() throws CommandFailure, IOException {
         if (limit != null && limit < 1) {
             throw ExitCode.USAGE.because("--limit is " + limit + ": give at least 1, or leave it out for all");
         }
@@ -57,28 +59,20 @@ public final class LsCommand extends ControlCommand {
             streams.notice("No path begins with '/': leave it out to list the files below " + prefix);
         }
         try (ControlClient client = node.connect()) {
-            each(
-                    client,
-                    prefix,
-                    after == null ? null : Paths.file(after),
-                    limit == null ? Long.MAX_VALUE : limit,
-                    page -> {
-                        print(page);
-                        streams.requireWritten();
-                    });
+            FilePath start = after == null ? null : Paths.file(after);
+            each(client, prefix, start, limit == null ? Long.MAX_VALUE : limit, this::print);
         }
         return ExitCode.OK.number();
     }
 
-    /** Receives some entries. */
-    @FunctionalInterface
-    public interface Page {
-        void accept(List<FileEntry> entries) throws CommandFailure;
-    }
-
     /** Passes at most {@code limit} entries of the node's manifest to {@code pages}, in path order. */
-    public static void each(ControlClient client, String prefix, @Nullable FilePath after, long limit, Page pages)
-            throws CommandFailure {
+    public static void each(
+            ControlClient client,
+            String prefix,
+            @Nullable FilePath after,
+            long limit,
+            Spool.Sink<List<FileEntry>> pages)
+            throws CommandFailure, IOException {
         long left = limit;
         FilePath last = after;
         while (left > 0) {
@@ -96,7 +90,7 @@ public final class LsCommand extends ControlCommand {
         }
     }
 
-    private void print(List<FileEntry> page) {
+    private void print(List<FileEntry> page) throws CommandFailure {
         StringBuilder lines = new StringBuilder();
         for (FileEntry entry : page) {
             lines.append(
@@ -108,5 +102,6 @@ public final class LsCommand extends ControlCommand {
                     .append('\n');
         }
         streams.out().print(lines.toString());
+        streams.requireWritten();
     }
 }

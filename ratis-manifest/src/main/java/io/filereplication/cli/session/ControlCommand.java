@@ -4,7 +4,6 @@ import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
@@ -52,11 +51,10 @@ public abstract class ControlCommand implements Callable<Integer> {
      * @return the node's exit code
      */
     public final int run(
-            RequestProto request, Consumer<FindingProto> findings, Function<Map<String, Long>, String> sentence)
+            RequestProto.Builder request, Consumer<FindingProto> findings, Function<Map<String, Long>, String> sentence)
             throws CommandFailure {
-        try (ControlClient client = node.connect();
-                Progress progress = output.progress(streams)) {
-            DoneProto done = client.run(request, reply -> {
+        try (Progress progress = output.progress(streams)) {
+            DoneProto done = node.run(request, reply -> {
                 switch (reply.getReplyCase()) {
                     case FINDING -> findings.accept(reply.getFinding());
                     case NOTICE -> streams.notice(reply.getNotice());

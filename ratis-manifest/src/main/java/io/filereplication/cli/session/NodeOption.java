@@ -5,6 +5,7 @@ import io.filereplication.node.config.NodeProperties;
 import io.filereplication.node.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
+import io.filereplication.node.control.ControlClient.Replies;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Place;
@@ -40,13 +41,26 @@ public final class NodeOption {
         return ControlClient.connect(SettingText.path(directory.path, NodeKeys.SOCKET, configured), settings);
     }
 
+    /** Runs one request on a connection of its own. */
+    public <E extends Exception> DoneProto run(RequestProto.Builder request, Replies<E> replies)
+            throws CommandFailure, E {
+        try (ControlClient client = connect()) {
+            return client.run(request.build(), replies);
+        }
+    }
+
+    /** Like {@link #run}; see {@link ControlClient#runIfKnown}. */
+    public <E extends Exception> @Nullable DoneProto runIfKnown(RequestProto.Builder request, Replies<E> replies)
+            throws CommandFailure, E {
+        try (ControlClient client = connect()) {
+            return client.runIfKnown(request.build(), replies);
+        }
+    }
+
     /** Connects for a request that makes the node write to {@code target}. Fails if that path leads the node to another place. */
     public ControlClient connectToWrite(Path target) throws CommandFailure {
         PlaceProto place = Place.of(target);
-        DoneProto done;
-        try (ControlClient client = connect()) {
-            done = client.runIfKnown(RequestProto.newBuilder().setPlace(place).build(), reply -> {});
-        }
+        DoneProto done = runIfKnown(RequestProto.newBuilder().setPlace(place), reply -> {});
         if (done != null && done.getTotalsOrDefault("same", 0) == 0) {
             throw ExitCode.USAGE.because(
                     "The node would write " + target + " to another place, because it does not see the same "

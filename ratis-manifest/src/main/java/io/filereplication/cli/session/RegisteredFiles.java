@@ -9,32 +9,24 @@ import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.InventoryPageProto;
 import io.filereplication.node.control.proto.ControlProtocol.InventoryProto;
 import io.filereplication.node.control.proto.ControlProtocol.ListProto;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
 import io.filereplication.node.control.proto.ControlProtocol.MembersProto;
-import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.write.S3Files;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.util.ArrayList;
 import java.util.List;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /** Looks up files and directories in a node's manifest. A directory exists while a file is below it. */
-public final class RegisteredFiles {
-    private final ControlClient client;
-    private final Streams streams;
-
-    public RegisteredFiles(ControlClient client, Streams streams) {
-        this.client = client;
-        this.streams = streams;
-    }
+public record RegisteredFiles(ControlClient client, Streams streams) {
 
     /**
      * An argument that names a file or a directory.
@@ -148,23 +140,14 @@ public final class RegisteredFiles {
 
     /** Like {@link #below}, for any request. */
     public long inventory(InventoryProto request, Spool.Sink<Registered> each) throws CommandFailure, IOException {
-        try {
-            return client.run(RequestProto.newBuilder().setInventory(request).build(), reply -> pass(reply, each))
-                    .getTotalsOrDefault("files", 0);
-        } catch (UncheckedIOException e) {
-            throw new IOException(e.getMessage(), e);
-        }
-    }
-
-    private void pass(ReplyProto reply, Spool.Sink<Registered> each) throws CommandFailure {
-        Progress.NONE.show(reply, streams);
-        InventoryPageProto page = reply.getInventory();
-        try {
-            for (int i = 0; i < page.getEntriesCount(); i++) {
-                each.accept(new Registered(ManifestCodec.entry(page.getEntries(i)), page.getIsLacking(i)));
-            }
-        } catch (IOException e) {
-            throw new UncheckedIOException(String.valueOf(e.getMessage()), e);
-        }
+        DoneProto done =
+                client.run(RequestProto.newBuilder().setInventory(request).build(), reply -> {
+                    Progress.NONE.show(reply, streams);
+                    InventoryPageProto page = reply.getInventory();
+                    for (int i = 0; i < page.getEntriesCount(); i++) {
+                        each.accept(new Registered(ManifestCodec.entry(page.getEntries(i)), page.getIsLacking(i)));
+                    }
+                });
+        return done.getTotalsOrDefault("files", 0);
     }
 }

@@ -1,5 +1,7 @@
 package io.filereplication.cli.sync;
 
+import static io.filereplication.disk.Records.crc;
+
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.change.Operation;
@@ -28,7 +30,6 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
-import java.util.zip.CRC32C;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -239,13 +240,7 @@ public final class DigestCache implements AutoCloseable {
                 .putLong(stamp.modifiedNanos())
                 .putLong(stamp.changedNanos());
         sha256.write(record);
-        return record.putInt(crc(record.array(), 0, record.position())).array();
-    }
-
-    private static int crc(byte[] bytes, int from, int length) {
-        CRC32C crc = new CRC32C();
-        crc.update(bytes, from, length);
-        return (int) crc.getValue();
+        return record.putInt(crc(record.slice(0, record.position()))).array();
     }
 
     private void deleteUnused(Path directory) throws IOException {
@@ -331,7 +326,7 @@ public final class DigestCache implements AutoCloseable {
             int checked = FIXED_BYTES + length - Integer.BYTES;
             boolean isIntact = length > 0
                     && fill(FIXED_BYTES + length)
-                    && crc(bytes, buffer.position(), checked) == buffer.getInt(buffer.position() + checked);
+                    && crc(buffer.slice(buffer.position(), checked)) == buffer.getInt(buffer.position() + checked);
             pathBytes = isIntact ? length : 0;
         }
 

@@ -14,7 +14,6 @@ import io.filereplication.cli.sync.SourceTree.LocalFile;
 import io.filereplication.cli.sync.SourceTree.Role;
 import io.filereplication.disk.FileHasher;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.Offer;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.write.S3Files;
@@ -147,15 +146,13 @@ public final class DirectorySource implements Comparison.Source<LocalFile> {
     /** Returns null if the node does not see the file. */
     private @Nullable Sha256 hashOnNode(Path file) throws CommandFailure {
         List<Sha256> replied = new ArrayList<>();
-        try (ControlClient client = node.connect()) {
-            client.run(RequestProto.newBuilder().setHash(Offer.of(file)).build(), reply -> {
-                if (reply.hasContent()) {
-                    replied.add(Sha256.of(reply.getContent().getSha256().toByteArray()));
-                } else {
-                    show(reply.getProgress().getDone());
-                }
-            });
-        }
+        node.run(RequestProto.newBuilder().setHash(Offer.of(file)), reply -> {
+            if (reply.hasContent()) {
+                replied.add(Sha256.of(reply.getContent().getSha256().toByteArray()));
+            } else {
+                show(reply.getProgress().getDone());
+            }
+        });
         return replied.isEmpty() ? null : replied.get(0);
     }
 

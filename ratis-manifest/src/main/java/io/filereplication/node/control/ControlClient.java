@@ -12,7 +12,6 @@ import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
 import org.jspecify.annotations.Nullable;
 
@@ -55,18 +54,19 @@ public final class ControlClient implements AutoCloseable {
 
     /** Receives each reply except the last one. May cancel the command. */
     @FunctionalInterface
-    public interface Replies {
-        void accept(ReplyProto reply) throws CommandFailure;
+    public interface Replies<E extends Exception> {
+        void accept(ReplyProto reply) throws CommandFailure, E;
     }
 
     /** Sends {@code request} and waits for its end. Returns the last reply. */
-    public DoneProto run(RequestProto request, Replies replies) throws CommandFailure {
+    public <E extends Exception> DoneProto run(RequestProto request, Replies<E> replies) throws CommandFailure, E {
         begin(request);
         return finish(replies);
     }
 
     /** Like {@link #run}, for a request that older builds lack. Returns null if the node rejects it, which also ends the connection. */
-    public @Nullable DoneProto runIfKnown(RequestProto request, Replies replies) throws CommandFailure {
+    public <E extends Exception> @Nullable DoneProto runIfKnown(RequestProto request, Replies<E> replies)
+            throws CommandFailure, E {
         try {
             return run(request, replies);
         } catch (CommandFailure e) {
@@ -127,7 +127,7 @@ public final class ControlClient implements AutoCloseable {
      * Waits while the node copies the file of the oldest offer. {@code replies} receives the progress. Returns false if the node cannot read the
      * file: then {@link #upload} must send the bytes, and the later files must be offered again.
      */
-    public boolean awaitCopied(Replies replies) throws CommandFailure {
+    public boolean awaitCopied(Replies<RuntimeException> replies) throws CommandFailure {
         sendOffersFrom(offeredBytes);
         boolean copied = receive(ReplyCase.COPIED, replies).getCopied();
         seesFiles = copied;
@@ -163,12 +163,12 @@ public final class ControlClient implements AutoCloseable {
     }
 
     /** Reads the replies up to the last one. */
-    public DoneProto finish(Replies replies) throws CommandFailure {
+    public <E extends Exception> DoneProto finish(Replies<E> replies) throws CommandFailure, E {
         return receive(ReplyCase.DONE, replies).getDone();
     }
 
     /** Forwards replies until one of the kind {@code awaited} arrives, and returns that reply. */
-    private ReplyProto receive(ReplyCase awaited, Replies replies) throws CommandFailure {
+    private <E extends Exception> ReplyProto receive(ReplyCase awaited, Replies<E> replies) throws CommandFailure, E {
         while (true) {
             ReplyProto reply;
             try {
@@ -191,11 +191,7 @@ public final class ControlClient implements AutoCloseable {
 
     private @Nullable ReplyProto next() throws IOException {
         ByteString message = channel.receive();
-        try {
-            return message == null ? null : ReplyProto.parseFrom(message);
-        } catch (InvalidProtocolBufferException e) {
-            throw new IOException("not a reply", e);
-        }
+        return message == null ? null : ReplyProto.parseFrom(message);
     }
 
     /**
@@ -221,13 +217,11 @@ public final class ControlClient implements AutoCloseable {
 
     private CommandFailure lost(@Nullable IOException why) {
         return mayChange
-                ? new CommandFailure(
-                        ExitCode.UNKNOWN,
+                ? ExitCode.UNKNOWN.because(
                         "The node closed the connection before it answered, so the change may have been made: check the node's log,"
                                 + " then 'stat' or 'status', or try again",
                         why)
-                : new CommandFailure(
-                        ExitCode.NO_NODE,
+                : ExitCode.NO_NODE.because(
                         "The node closed the connection before the command ended. Nothing was changed: check the node's log, then try again",
                         why);
     }
