@@ -134,13 +134,17 @@ class HalfCloseTest extends WithEndpoint {
                 large.substring(0, large.length() - 1),
                 chunked + "2\r\n12\r\n",
                 chunked + "2\r\n12\r\n0\r\n")) {
-            try (Call.Wire wire = sendAndHalfClose(cut)) {
-                // An engine that has read close_notify may send nothing more.
-                if (chosen == Transport.PLAIN && cut.contains("\r\n\r\n")) {
-                    assertThat(wire.read(true).outcome()).isEqualTo("400 IncompleteBody");
+            // A client can see the end of its connection before the endpoint has freed the slot.
+            eventually(() -> {
+                try (Call.Wire wire = sendAndHalfClose(cut)) {
+                    // An engine that has read close_notify may send nothing more.
+                    boolean getsReply = chosen == Transport.PLAIN && cut.contains("\r\n\r\n");
+                    String outcome = getsReply ? wire.read(true).outcome() : "400 IncompleteBody";
+                    wire.drain();
+                    assertThat(outcome).isIn("400 IncompleteBody", "503 SlowDown");
+                    return !outcome.equals("503 SlowDown");
                 }
-                wire.drain();
-            }
+            });
         }
         assertSlotIsFree();
         assertThat(s3.paths("sales/")).isEmpty();
