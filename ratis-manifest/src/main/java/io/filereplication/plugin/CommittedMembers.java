@@ -38,6 +38,8 @@ final class CommittedMembers {
     private final RaftGroupId group;
     private final UnaryOperator<RaftPeer> where;
     private volatile @Nullable Found found;
+    /** The members according to the last server that replied without being the leader. */
+    private volatile Members reported = Members.of((RaftConfiguration) null);
     /** Looking it up blocks while the server adds the group, and the thread that adds it may read the status. */
     private volatile RaftServer.@Nullable Division division;
 
@@ -54,10 +56,11 @@ final class CommittedMembers {
         this.where = where;
     }
 
-    /** The members that were found last, and until then those of this server's configuration. Never blocks. */
+    /** The members that were found last, and until then those of this server's configuration, or of another's if this server is new. Never blocks. */
     Members last() {
         Found last = found;
-        return last == null ? Members.of(own()) : last.members();
+        Members known = last == null ? Members.of(own()) : last.members();
+        return known.voters().isEmpty() ? reported : known;
     }
 
     /** Like {@link #last}, but shows a change as soon as this server's log has it. */
@@ -129,6 +132,7 @@ final class CommittedMembers {
                 GroupInfoReply info = RatisGroup.info(context.node(), group, candidate);
                 Members members = Members.of(info);
                 if (!info.getRoleInfoProto().hasLeaderInfo()) {
+                    reported = members.voters().isEmpty() ? reported : members;
                     members.voters().stream()
                             .filter(peer -> !candidates.contains(peer))
                             .forEach(candidates::add);

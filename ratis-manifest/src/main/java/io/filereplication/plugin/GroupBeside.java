@@ -286,7 +286,7 @@ final class GroupBeside {
         RaftServer.Division division = context.division();
         if (division == null || division.getRaftConf().getCurrentPeers().isEmpty()) {
             return Optional.of("The files beside " + ofApplication
-                    + " wait until this node is added. Unless they follow that group, call"
+                    + " wait until this node is added. Keep that group's former members running. Unless the files follow that group, call"
                     + " plugin.group(id).changeMembers().add(peer, timeout) on a member that has them");
         }
         if (isPaused) {
@@ -391,7 +391,8 @@ final class GroupBeside {
         }
         if (!established.isEmpty()) {
             return new Decision.Wait(
-                    "for a voter that has them: start it, and call changeMembers().add there if this node is new");
+                    "for a voter that has them: start it, even if it is among that group's former members. Unless the files follow"
+                            + " that group, call changeMembers().add there if this node is new");
         }
         // Also if a voter is bootstrapping: it may have missed the first leader.
         for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {

@@ -17,6 +17,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -119,6 +120,45 @@ class EmbeddedCommandsTest {
             assertThat(fr(n2, "get", path, "-", "--wait", "1m").succeeds().out())
                     .isEqualTo(path);
         }
+    }
+
+    @Test
+    void anOperatorChangesFilesAndAddsAServerToFilesThatDoNotFollow() throws Exception {
+        EmbeddedMember n1 = EmbeddedMember.of("n1", directory);
+        EmbeddedMember n2 = EmbeddedMember.of("n2", directory);
+        RaftGroup group = RaftGroup.valueOf(id, n1.peer());
+        start(n1, n1.builder(group).followMembers(false));
+        start(n2, n2.builder(RaftGroup.valueOf(id)).followMembers(false));
+        awaitHealthy(n1);
+        Path source = Files.createDirectory(directory.resolve("tree"));
+        Files.writeString(source.resolve("a"), "synced");
+        Files.writeString(n1.data().resolve("files/old"), "registered");
+
+        fr(n1, "sync", source, "mirror/", "--cache", "off").succeeds();
+        fr(n1, "cp", "-r", "mirror/", "draft/").succeeds();
+        fr(n1, "mv", "draft/a", "final").succeeds();
+        fr(n1, "register", "old").succeeds();
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(group)
+                .setProperties(new RaftProperties())
+                .build()) {
+            assertThat(client.admin()
+                            .setConfiguration(List.of(n1.peer(), n2.peer()))
+                            .isSuccess())
+                    .isTrue();
+        }
+        // The runbook's rule for a stop needs the exit code, because a new server knows no members of the files.
+        assertThat(fr(n2, "status", "--check").code()).isEqualTo(ExitCode.NOT_WELL.number());
+        fr(n1, "member", "add", "n2=" + n2.peer().getAddress() + ":" + n2.dataPort(), "--wait", "90s")
+                .succeeds();
+
+        awaitHealthy(n2);
+        Path view = directory.resolve("view");
+        fr(n2, "view", "", view).succeeds();
+        assertThat(view.resolve("mirror/a")).hasContent("synced");
+        assertThat(view.resolve("final")).hasContent("synced");
+        assertThat(view.resolve("old")).hasContent("registered");
+        assertThat(view.resolve("draft")).doesNotExist();
     }
 
     @Test

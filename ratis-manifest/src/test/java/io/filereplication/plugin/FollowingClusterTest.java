@@ -279,6 +279,31 @@ class FollowingClusterTest {
 
     @Test
     @Tag("slow")
+    void aNewServerNamesTheServerThatMustStayAlthoughTheFilesHaveNoLeader() throws Exception {
+        n1.start(n1.peer);
+        n1.put("a");
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(RaftGroup.valueOf(n1.group().id(), n1.peer))
+                .setProperties(new RaftProperties())
+                .build()) {
+            client.getLeaderElectionManagementApi(n1.peer.getId()).pause();
+            client.admin().transferLeadership(null, n1.peer.getId(), TIMEOUT.toMillis());
+        }
+        n2.start();
+        setVoters(n1, n2);
+        n2.awaitProblem(Code.MEMBERS_DIFFER, "The files lack n2");
+
+        setVoters(n2);
+        n2.awaitProblem(Code.MEMBERS_DIFFER, "Do not switch off n1");
+        n1.stop();
+        n2.stop();
+        n2.start();
+
+        n2.awaitProblem(Code.AWAITING_GROUP, "former members");
+    }
+
+    @Test
+    @Tag("slow")
     void aServerThatStartedWithoutPeersBootstrapsWhenItIsAllowedTo() throws Exception {
         n1.startWithoutPlugin(n1.peer);
         n2.start();
