@@ -7,6 +7,7 @@ import io.filereplication.membership.MembershipReport;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.time.Scheduler;
+import io.filereplication.workaround.AcceptLogFix;
 import io.filereplication.workaround.ListenerFix;
 import java.io.IOException;
 import java.nio.file.FileStore;
@@ -85,6 +86,7 @@ final class GroupMonitor {
             RaftServer.Division served = division.get();
             if (served != null) {
                 ListenerFix.apply(served, scheduler::executeSoon);
+                AcceptLogFix.apply(served);
             }
             List<Problem> before = logged;
             logged = Stream.of(

@@ -60,8 +60,13 @@ public final class PrivateAccess {
             field("TransferLeadership", "pending", AtomicReference.class),
             field("TransferLeadership$PendingRequest", "replyFuture", Future.class));
 
+    static final PrivateAccess ACCEPT_LOG = new PrivateAccess(
+            "Ratis logs each probe of its data port",
+            "set the level of Netty's LoggingHandler to WARN",
+            field("netty.server.NettyServerStreamRpc", "channelFuture", Future.class));
+
     private static final List<PrivateAccess> ALL =
-            List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER);
+            List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, ACCEPT_LOG);
 
     private final String consequence;
     private final String wayOut;
@@ -69,7 +74,7 @@ public final class PrivateAccess {
     private final AtomicReference<@Nullable Problem> problem = new AtomicReference<>();
     private final AtomicBoolean hasRatisThrown = new AtomicBoolean();
 
-    /** A method, or a field if {@code parameters} is null. {@code owner} is a class of Ratis's server. */
+    /** A method, or a field if {@code parameters} is null. {@code owner} is a class of Ratis's server, or has its package below Ratis's root. */
     private record Member(
             String owner,
             String name,
@@ -77,8 +82,9 @@ public final class PrivateAccess {
             @Nullable List<Class<?>> parameters) {
         AccessibleObject find() throws ReflectiveOperationException {
             // Derived from a class, so that it is right after a program has relocated Ratis.
-            Class<?> declaring = Class.forName(
-                    RaftServer.class.getPackageName() + ".impl." + owner, false, RaftServer.class.getClassLoader());
+            String server = RaftServer.class.getPackageName();
+            String prefix = owner.contains(".") ? server.replaceFirst("server$", "") : server + ".impl.";
+            Class<?> declaring = Class.forName(prefix + owner, false, RaftServer.class.getClassLoader());
             AccessibleObject found = parameters == null
                     ? declaring.getDeclaredField(name)
                     : declaring.getDeclaredMethod(name, parameters.toArray(new Class<?>[0]));
