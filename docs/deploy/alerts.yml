@@ -44,9 +44,10 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "No member has the bytes of some files"}
       - alert: FilesLate
-        expr: file_replication_oldest_missing_age_seconds > 900
+        # Nodes of 0.4.0 and older have only the second metric.
+        expr: file_replication_stale_seconds > 900 or file_replication_oldest_missing_age_seconds > 900
         labels: {severity: critical}
-        annotations: {summary: "A file has been missing on {{ $labels.node }} for more than 15 minutes"}
+        annotations: {summary: "The files of {{ $labels.node }} are more than 15 minutes behind"}
       - alert: ManifestStopped
         expr: file_replication_manifest_stopped == 1
         labels: {severity: critical}
@@ -56,9 +57,9 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} has files that do not fit its manifest; nothing is deleted"}
       - alert: StorageFull
-        expr: file_replication_without_room > 0 or increase(file_replication_storage_failure_total[10m]) > 0
+        expr: file_replication_without_room > 0 or file_replication_disk_failing == 1 or increase(file_replication_storage_failure_total[10m]) > 0
         labels: {severity: critical}
-        annotations: {summary: "The disk of {{ $labels.node }} is full or failing"}
+        annotations: {summary: "The disk of {{ $labels.node }} is full, hangs or fails"}
       - alert: FilesBlocked
         expr: file_replication_blocked > 0
         for: 1m

@@ -34,6 +34,8 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         CATCHING_UP("a-member-is-behind"),
         PULLING_PAUSED("a-member-is-behind"),
         DISK_FULL("the-disk-is-full"),
+        DISK_FAILS("a-disk-hangs-or-fails"),
+        ROOT_REPLACED("the-storage-root-was-replaced"),
         PATH_BLOCKED("a-path-is-blocked"),
         DELETE_BLOCKED("a-path-is-blocked"),
         HISTORY_MISMATCH("the-files-belong-to-another-history"),

@@ -59,6 +59,9 @@ public final class Losses {
                 members.set(members.indexOf(origin), next);
             } else {
                 nodes.startAmong(members, origin, Demo.TLS);
+                nodes.await(
+                        origin + " accepts its new storage root",
+                        () -> nodes.on(origin, "verify", "--accept").code() == 0);
             }
             nodes.awaitWell(other);
             if (i % REPLACED_EVERY == 0) {

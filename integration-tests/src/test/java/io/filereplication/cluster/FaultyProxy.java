@@ -8,6 +8,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Callable;
@@ -22,6 +23,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.NetUtils;
 import org.awaitility.Awaitility;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A TCP proxy on loopback that simulates network faults. A {@link Fault} hits a connection after a given number of bytes from the server. An
@@ -123,6 +125,11 @@ public final class FaultyProxy implements AutoCloseable {
         fault = Fault.NONE;
     }
 
+    /** Stalls each present connection as soon as its client sends {@code text}, like a firewall that has forgotten it. New connections work. */
+    void forget(String text) {
+        links.forEach(link -> link.fatalText = text);
+    }
+
     /** Number of connections that had a fault. */
     public int touched() {
         return touched.get();
@@ -212,6 +219,7 @@ public final class FaultyProxy implements AutoCloseable {
         private final boolean isSpared;
         private final AtomicLong passed = new AtomicLong();
         private volatile Fault met = Fault.NONE;
+        private volatile @Nullable String fatalText;
 
         Link(Socket client, Socket server, boolean isSpared) {
             this.isSpared = isSpared;
@@ -251,6 +259,11 @@ public final class FaultyProxy implements AutoCloseable {
                     if (fromServerSide) {
                         passed.addAndGet(count);
                         meet(buffer, count);
+                    } else if (fatalText != null
+                            && met == Fault.NONE
+                            && new String(buffer, 0, count, StandardCharsets.ISO_8859_1).contains(fatalText)) {
+                        met = Fault.STALL;
+                        touched.incrementAndGet();
                     }
                     boolean swallowed = met == Fault.STALL || (met == Fault.HALF_OPEN && fromServerSide);
                     if (swallowed) {

@@ -12,9 +12,7 @@ import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.plugin.FileReplicationNode;
-import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClusterSecrets;
-import io.filereplication.workaround.StaleConnectionFix;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -35,10 +33,8 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.RaftServerRpcWithProxy;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.CodeInjectionForTesting;
-import org.apache.ratis.util.PeerProxyMap;
 import org.apache.ratis.util.ProtoUtils;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -92,8 +88,6 @@ class PlannedStopIT {
             List<FileReplicationNode> nodes = startNodes(closer);
             FileReplicationNode leader = awaitLeader(nodes, FileReplicationNode::server);
 
-            checkThatOnlyAConnectionWithoutRepliesIsReplaced(leader, nodes);
-
             leader.close();
 
             await().atMost(TIMEOUT).until(() -> TRANSFERRED.contains(member(leader.server())));
@@ -140,27 +134,6 @@ class PlannedStopIT {
         }
         nodes.forEach(node -> awaitCurrent(node.files()));
         return nodes;
-    }
-
-    private static void checkThatOnlyAConnectionWithoutRepliesIsReplaced(
-            FileReplicationNode leader, List<FileReplicationNode> nodes) throws Exception {
-        List<RaftServer> followers = nodes.stream()
-                .filter(node -> !node.equals(leader))
-                .map(FileReplicationNode::server)
-                .toList();
-        RaftPeerId peer = followers.get(0).getId();
-        assertThat(isReplacedOnReturn(followers.get(1), peer)).isTrue();
-        // On a busy machine, a reply can be late.
-        await().atMost(TIMEOUT).until(() -> !isReplacedOnReturn(leader.server(), peer));
-    }
-
-    private static boolean isReplacedOnReturn(RaftServer server, RaftPeerId peer) throws Exception {
-        PeerProxyMap<?> connections = ((RaftServerRpcWithProxy<?, ?>) server.getServerRpc()).getProxies();
-        Object before = connections.getProxy(peer);
-        ManualScheduler time = new ManualScheduler();
-        new StaleConnectionFix(time).onReturn(server, peer);
-        time.runAll();
-        return !connections.getProxy(peer).equals(before);
     }
 
     @Test

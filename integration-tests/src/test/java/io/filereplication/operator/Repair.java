@@ -306,7 +306,8 @@ final class Repair {
     private boolean hasNoProblems() throws InterruptedException, IOException {
         for (Machine machine : cluster.running()) {
             if (machine.status().problemDetails().stream()
-                    .anyMatch(problem -> problem.code() == Code.HISTORY_MISMATCH)) {
+                    .anyMatch(problem ->
+                            problem.code() == Code.HISTORY_MISMATCH || problem.code() == Code.ROOT_REPLACED)) {
                 diary.accept("accept the manifest on " + machine.describe());
                 boolean unused = succeeds(machine.node().group().acceptManifestAsync());
             }

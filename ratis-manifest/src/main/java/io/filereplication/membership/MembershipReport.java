@@ -12,28 +12,18 @@ import java.util.Set;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.jspecify.annotations.Nullable;
 
-/** Describes the problems of this node's membership for an operator. Thread-safe. Reads only memory. */
-public final class MembershipReport {
-    private final Participation participation;
-    private final @Nullable Enrollment enrollment;
-    private final @Nullable Joining joining;
-    private final RaftMembership members;
-    private final Manifest manifest;
-
-    /** {@code enrollment} is null in an application's own server. {@code joining} is null unless the node may request to be added. */
-    public MembershipReport(
-            Participation participation,
-            @Nullable Enrollment enrollment,
-            @Nullable Joining joining,
-            RaftMembership members,
-            Manifest manifest) {
-        this.participation = participation;
-        this.enrollment = enrollment;
-        this.joining = joining;
-        this.members = members;
-        this.manifest = manifest;
-    }
-
+/**
+ * Describes the problems of this node's membership for an operator. Thread-safe. Reads only memory.
+ *
+ * @param enrollment null in an application's own server
+ * @param joining null unless the node may request to be added
+ */
+public record MembershipReport(
+        Participation participation,
+        @Nullable Enrollment enrollment,
+        @Nullable Joining joining,
+        RaftMembership members,
+        Manifest manifest) {
     /** The reason why this node gets no log entries, whether or not the group has a leader. */
     public Optional<Problem> exclusion() {
         Standing standing = participation.standing();

@@ -16,6 +16,7 @@ import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Scheduler;
+import io.filereplication.time.SerialExecutor;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Collection;
@@ -71,7 +72,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** True if the application's own state machine contains the manifest. */
     private final boolean isOfApplication;
 
-    private final AtomicBoolean isRecordQueued = new AtomicBoolean();
+    private final Runnable recordSoon;
+    private final Runnable syncSoon;
 
     /** True once a member has reported the history of a manifest, which shows that the group's log is not foreign. */
     private volatile boolean hasMemberWithManifest;
@@ -80,6 +82,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final Set<NodeId> withManifest = ConcurrentHashMap.newKeySet();
 
     private volatile boolean isFirstEntryForced;
+    private volatile boolean isLogStuck;
 
     /** Only {@link #update} writes this field. */
     private volatile LogState state;
@@ -137,6 +140,22 @@ public final class Participation implements ManifestListener, AutoCloseable {
         Standing first = managesMembers ? new Standing(Kind.WAITING, null) : Standing.VOTING;
         this.state = new Unopened(self, witness, enrollment, first);
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
+        this.recordSoon = onOneWorker(this::record, host.time());
+        this.syncSoon = onOneWorker(witness::sync, host.time());
+    }
+
+    /** Returns a request to run {@code task}. Requests that wait are merged, so that a disk that hangs does not take all workers. */
+    private static Runnable onOneWorker(Runnable task, Scheduler workers) {
+        SerialExecutor serial = new SerialExecutor(workers);
+        AtomicBoolean isQueued = new AtomicBoolean();
+        return () -> {
+            if (isQueued.compareAndSet(false, true)) {
+                serial.execute(() -> {
+                    isQueued.set(false);
+                    task.run();
+                });
+            }
+        };
     }
 
     /** The logs of the other members. */
@@ -232,6 +251,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
         isFirstEntryForced = true;
     }
 
+    /** While its log is stuck, this node takes no vote requests. With the highest priority, its denial would be a veto. */
+    public void abstainFromVotes(boolean isStuck) {
+        isLogStuck = isStuck;
+    }
+
     /** Returns true while this node waits for its first log entry. */
     public boolean isBootstrapping() {
         LogState now = update(null);
@@ -290,6 +314,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (abstains(now)) {
             return Optional.of(self + " does not vote, because it may have lost log entries");
         }
+        if (isLogStuck) {
+            return Optional.of(self + " does not vote, because its disk hangs");
+        }
         if (rpc.type() == Rpc.Type.START_ELECTION) {
             return Optional.empty();
         }
@@ -338,7 +365,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 }
                 logChanged();
                 if (mayWrite()) {
-                    host.time().executeSoon(witness::sync);
+                    syncSoon.run();
                 }
             } finally {
                 // A rollout may take days.
@@ -385,12 +412,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     /** Records the log's position soon. Does no I/O, so the apply thread may call this. */
     void logChanged() {
-        if (isRecordQueued.compareAndSet(false, true)) {
-            host.time().executeSoon(() -> {
-                isRecordQueued.set(false);
-                record();
-            });
-        }
+        recordSoon.run();
     }
 
     @Override

@@ -14,7 +14,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -38,7 +37,6 @@ public final class Reachability {
     private final MemberTransport voters;
     private final Function<NodeId, CompletableFuture<?>> dataPort;
     private final BooleanSupplier mayLead;
-    private final Consumer<NodeId> onReturn;
 
     /** Guarded by this object, like the fields of its values. */
     private final Map<NodeId, Peer> peers = new TreeMap<>();
@@ -99,19 +97,16 @@ public final class Reachability {
     /**
      * @param voters the other voters; none while this node takes no part
      * @param dataPort connects to the data port of a voter. Must not block
-     * @param onReturn gets a voter whose blocked Raft port has responded. Must not block
      */
     public Reachability(
             NodeId self,
             MemberTransport voters,
             Function<NodeId, CompletableFuture<?>> dataPort,
-            BooleanSupplier mayLead,
-            Consumer<NodeId> onReturn) {
+            BooleanSupplier mayLead) {
         this.self = self;
         this.voters = voters;
         this.dataPort = dataPort;
         this.mayLead = mayLead;
-        this.onReturn = onReturn;
     }
 
     /** Begins the next round. Call this once a second. While all links work, every other round is skipped, because probes are half of the work of an idle node. */
@@ -139,14 +134,9 @@ public final class Reachability {
         all.forEach((id, peer) -> {
             if (beginProbe(peer.raft)) {
                 var unused = request(id).whenComplete((report, failure) -> {
-                    boolean hasReturned;
                     synchronized (this) {
-                        hasReturned = failure == null && peer.raft.isBlocked();
                         endProbe(peer.raft, failure);
                         peer.report = failure == null ? report : peer.report;
-                    }
-                    if (hasReturned) {
-                        onReturn.accept(id);
                     }
                 });
             }
@@ -246,6 +236,11 @@ public final class Reachability {
                 .map(peer -> peer.report)
                 .filter(Objects::nonNull)
                 .toList();
+    }
+
+    /** The voters whose Raft port has just responded. */
+    public Set<NodeId> replying() {
+        return select(peer -> peer.raft.isReached());
     }
 
     /** The voters that have sent no report: those of an older build, and those that have never replied. */

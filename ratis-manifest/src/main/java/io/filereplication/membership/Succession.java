@@ -12,17 +12,19 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Transfers the leadership to a voter that is better connected than this leader, and before this leader stops.
+ * Transfers the leadership to a voter that is better connected than this leader, if this leader cannot do its work, and before it stops.
  *
  * <p>A <em>link</em> is a pair of voters that reach each other on both ports. The successor must have more links than the leader, and
  * enough for a quorum. The leader's links count until they are known to be blocked, and the successor's only while they are known to work.
  * So the leadership stays if a third voter fails. Each voter counts its own links, whoever leads, so the leadership cannot go round in
- * circles while the network stays as it is. The leader does not just step down, because the same node may win the election.
+ * circles while the network stays as it is. The leader steps down without a successor only as a last resort, because the same node may win
+ * the election.
  *
  * <p>One thread at a time calls {@link #check}. Any thread may call {@link #resign}.
  */
@@ -32,7 +34,7 @@ public final class Succession {
     private static final int MIN_PAUSE_ROUNDS = 4;
 
     private static final int MAX_PAUSE_ROUNDS = 64;
-    /** A stopping leader waits this long for the voters' reports. */
+    /** A leader that hands over waits this long for the voters' reports. */
     private static final Duration REPORT_TIMEOUT = Duration.ofSeconds(2);
 
     private final Reachability reachability;
@@ -48,14 +50,18 @@ public final class Succession {
     public interface Raft {
         boolean isLeader();
 
+        /** The reason why this node cannot work as the leader, or null. */
+        @Nullable
+        String handicap();
+
         /** Ratis transfers the leadership only to such a voter. */
         boolean hasHighestPriority(NodeId voter);
 
         /** The highest log index that {@code voter} knows to be committed, or -1. */
         long commitIndex(NodeId voter);
 
-        /** Completes within a few seconds. A leader that accepts no connections sees a failure even if {@code successor} has taken over. */
-        CompletableFuture<?> transferTo(NodeId successor);
+        /** Steps down if {@code successor} is null. Completes within a few seconds. A leader that accepts no connections sees a failure even after a transfer. */
+        CompletableFuture<?> transferTo(@Nullable NodeId successor);
     }
 
     public Succession(Reachability reachability, Raft raft, NodeLog log) {
@@ -76,7 +82,18 @@ public final class Succession {
         betterRounds = found == null ? 0 : better == null ? 1 : betterRounds + 1;
         better = found;
         roundsToWait = Math.max(0, roundsToWait - 1);
-        if (found == null) {
+        String handicap = raft.handicap();
+        if (handicap != null && roundsToWait == 0) {
+            roundsToWait = 2 * MIN_PAUSE_ROUNDS;
+            // A transfer saves the election timeout, but needs a voter of the highest priority and a committed
+            // configuration.
+            var unused = handOver(handicap, false).thenAccept(isDone -> {
+                if (!isDone && raft.isLeader() && !reachability.others().isEmpty()) {
+                    log.info(LOG, "steps down, because {}", handicap);
+                    var unusedToo = raft.transferTo(null);
+                }
+            });
+        } else if (found == null) {
             pauseRounds = 0;
         } else if (betterRounds >= Reachability.STABLE_ROUNDS && roundsToWait == 0) {
             pauseRounds = Math.min(MAX_PAUSE_ROUNDS, Math.max(MIN_PAUSE_ROUNDS, 2 * pauseRounds));
@@ -88,19 +105,18 @@ public final class Succession {
     private @Nullable NodeId betterVoter() {
         int needed = Math.max(
                 reachability.possibleLinks() + 1, (reachability.others().size() + 1) / 2);
-        return reachability.reports().stream()
-                .filter(report -> report.mayLead() && report.links() >= needed && raft.hasHighestPriority(report.id()))
-                .max(Comparator.comparingInt(ReachReport::links)
-                        .thenComparingLong(report -> raft.commitIndex(report.id())))
-                .map(ReachReport::id)
+        return best(reachability.reports().stream()
+                        .filter(report -> report.links() >= needed)
+                        .collect(Collectors.toMap(ReachReport::id, Optional::of)))
                 .orElse(null);
     }
 
     /** If this node leads, and a quorum remains without it, hands over to the best connected voter. Completes within a few seconds, and never exceptionally. */
     public CompletableFuture<?> resign() {
-        if (!raft.isLeader()) {
-            return CompletableFuture.completedFuture(null);
-        }
+        return raft.isLeader() ? handOver("this node is stopping", true) : CompletableFuture.completedFuture(null);
+    }
+
+    private CompletableFuture<Boolean> handOver(String reason, boolean needsQuorum) {
         // The reports of the last round may be from voters that have stopped since.
         Set<NodeId> others = reachability.others();
         int quorum = (others.size() + 1) / 2 + 1;
@@ -117,8 +133,8 @@ public final class Succession {
         var unused = CompletableFuture.allOf(replies).whenComplete((all, failure) -> hasQuorum.complete(false));
         return hasQuorum
                 .completeOnTimeout(false, REPORT_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                .thenCompose(isUseful -> best(isUseful ? running : Map.of())
-                        .map(successor -> transfer(successor, "this node is stopping"))
+                .thenCompose(isUseful -> best(isUseful || !needsQuorum ? running : Map.of())
+                        .map(successor -> transfer(successor, reason))
                         .orElseGet(() -> CompletableFuture.completedFuture(false)));
     }
 

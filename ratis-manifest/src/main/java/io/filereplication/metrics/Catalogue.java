@@ -12,6 +12,7 @@ import io.filereplication.NodeId;
 import io.filereplication.pull.PeerPullStats;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.serve.PeerServeStats;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.RefusalCode;
 import java.util.Arrays;
@@ -31,9 +32,21 @@ public final class Catalogue {
     private static final List<Metric> READINESS = List.of(
             gauge(
                     "fully_caught_up",
-                    "1 if this node is caught up: it follows the log and has every file that its scan found missing",
+                    "1 if this node is ready: it follows the log, its disks work, and it has the files that were missing at its start",
                     "Look if it stays 0 for longer than the transfer of the missing files takes",
                     r -> r.readiness().fullyCaughtUp() ? 1 : 0),
+            health(
+                    NodeHealth.STALE_SECONDS,
+                    "How long this node has lacked a committed change, or has not followed the log",
+                    "Page if it exceeds both the time that readers can wait and the transfer time of the largest file"),
+            health(
+                    NodeHealth.DISK_FAILING,
+                    "1 while a disk of this node hangs or fails",
+                    "Page if it is 1: the status has the error"),
+            health("log_stalled_seconds", "How long log entries have waited, and none was written", ""),
+            health("apply_stalled_seconds", "How long committed entries have waited, and none was applied", ""),
+            health("fetch_stalled_seconds", "How long files have been missing, and no byte has arrived", ""),
+            health("publish_stalled_seconds", "How long complete files have waited, and none was published", ""),
             gauge(
                     "catch_up_completed",
                     "1 if a scan has finished since the process started",
@@ -454,6 +467,10 @@ public final class Catalogue {
             .toList();
 
     private Catalogue() {}
+
+    private static Metric health(String name, String meaning, String act) {
+        return gauge(name, meaning, act, r -> r.readiness().health().getOrDefault(name, 0L));
+    }
 
     /** All metrics. Their names are unique. */
     public static List<Metric> all() {

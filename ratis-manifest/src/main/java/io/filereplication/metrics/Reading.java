@@ -71,8 +71,18 @@ public record Reading(
      * The readiness of this node, as reported by the puller.
      *
      * @param problem true if the node removes no files, because they belong to another history than the manifest
+     * @param health the metrics of the node's progress, by name
      */
-    public record Readiness(boolean fullyCaughtUp, boolean catchUpCompleted, long caughtUpIndex, boolean problem) {}
+    public record Readiness(
+            boolean fullyCaughtUp,
+            boolean catchUpCompleted,
+            long caughtUpIndex,
+            boolean problem,
+            Map<String, Long> health) {
+        public Readiness(boolean fullyCaughtUp, boolean catchUpCompleted, long caughtUpIndex, boolean problem) {
+            this(fullyCaughtUp, catchUpCompleted, caughtUpIndex, problem, Map.of());
+        }
+    }
 
     /**
      * Statistics of the manifest's snapshots.

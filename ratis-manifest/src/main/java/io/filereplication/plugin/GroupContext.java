@@ -65,6 +65,18 @@ final class GroupContext {
         return server.division(settings.group());
     }
 
+    /** Returns null until Ratis has opened the log, and set the first role. Until then, most calls throw. */
+    RaftServer.@Nullable Division opened() {
+        RaftServer.Division division = division();
+        return division == null || division.getInfo().getCurrentRole() == null ? null : division;
+    }
+
+    /** Like {@link #opened}, but also null after Ratis has closed the group. */
+    RaftServer.@Nullable Division running() {
+        RaftServer.Division division = opened();
+        return division != null && division.getInfo().isAlive() ? division : null;
+    }
+
     /** The leader that this node's server knows, or null. */
     @Nullable
     RaftPeerId leader() {

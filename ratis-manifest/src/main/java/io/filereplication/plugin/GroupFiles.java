@@ -19,6 +19,7 @@ import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.RaftMembership;
+import io.filereplication.membership.Reachability;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
@@ -32,11 +33,8 @@ import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.time.Scheduler;
 import io.filereplication.wire.Credentials;
 import io.filereplication.write.LocalNode;
-import io.filereplication.write.WriteHealth;
 import java.time.InstantSource;
 import java.util.List;
-import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -50,7 +48,6 @@ final class GroupFiles {
     private final AuthenticatedFetcher fetcher;
     private final Puller puller;
     private final WriteQuorum quorum;
-    private final WriteHealth writeHealth;
     private final FileServer fileServer;
     private final Scheduler clientScheduler;
     private final TrashRequests trash;
@@ -145,7 +142,6 @@ final class GroupFiles {
             // The server gets such a group some time after the plugin's start.
             quorum.awaitFirst(raft.writer().opened(), node.settings().writer().timeout());
         }
-        writeHealth = new WriteHealth(raft.writer(), context.scheduler());
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         Forwarder forwarder = new Forwarder(
                 self, members, this::hold, health, context.newScheduler("forward", Forwarder.WORKERS), routes != null);
@@ -157,7 +153,7 @@ final class GroupFiles {
                 raft.writer(),
                 quorum,
                 forwarder,
-                writeHealth,
+                raft.health(),
                 settings.copies(),
                 clientScheduler,
                 context.continuations(),
@@ -185,18 +181,10 @@ final class GroupFiles {
         return raft.writer().endRound(round).response();
     }
 
-    /** Call this once a second. See {@link WriteQuorum#check}. */
-    void checkWrites(Map<NodeId, String> withoutFiles) {
-        quorum.check(withoutFiles).ifPresent(writeHealth::putFailed);
-    }
-
-    /** See {@link PeerHealth#olderBuilds}. */
-    void olderBuilds(Set<NodeId> voters) {
-        health.olderBuilds(voters);
-    }
-
-    WriteHealth writeHealth() {
-        return writeHealth;
+    /** Call this once a second. See {@link WriteQuorum#check} and {@link PeerHealth#olderBuilds}. */
+    void poll(Reachability voters) {
+        quorum.check(voters.withoutFiles()).ifPresent(raft.health()::putFailed);
+        health.olderBuilds(voters.withoutReport());
     }
 
     AuthenticatedFetcher fetcher() {

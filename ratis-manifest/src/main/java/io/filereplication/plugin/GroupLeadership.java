@@ -6,52 +6,66 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.Reachability;
 import io.filereplication.membership.Succession;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.status.Stall;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.workaround.PendingTransferFix;
-import java.io.IOException;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
 import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.JavaUtils;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Connects {@link Reachability} and {@link Succession} to the server. If the application's own state machine contains the manifest, the group
- * belongs to the application: it gets no probes, and only a leader whose manifest has stopped hands over.
+ * belongs to the application: it gets no probes of its ports, and only a leader whose manifest has stopped hands over.
  */
 final class GroupLeadership implements Succession.Raft {
     /** Ratis rejects writes until a transfer ends. */
     private static final long TRANSFER_TIMEOUT_MILLIS = 1_500;
+    /** The position of a member that Ratis does not hear. Below each log index. */
+    private static final long SILENT = -2;
 
     private final GroupContext context;
+    private final Manifest manifest;
     private final GroupRaft raft;
     private final Reachability reachability;
     private final Succession succession;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
 
+    /** For each member, how long the connection to it has had work without advancing. */
+    private final Map<NodeId, Stall> connections = new ConcurrentHashMap<>();
+
     private volatile boolean isStopping;
 
     GroupLeadership(GroupContext context, Manifest manifest, GroupRaft raft) {
         this.context = context;
+        this.manifest = manifest;
         this.raft = raft;
         transfers = context.node().applicationThreads().newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
                 MemberTransport.of(context.self(), this::probedVoters, raft.client()::send),
                 this::connect,
-                () -> !isStopping
-                        && manifest.stopped() == null
-                        && raft.termReport() != null
-                        && raft.health().problem().isEmpty(),
-                this::onReturn);
+                () -> !isStopping && raft.health().isFit() && raft.termReport() != null);
         succession = new Succession(reachability, this, context.newLog());
     }
 
@@ -60,7 +74,7 @@ final class GroupLeadership implements Succession.Raft {
     }
 
     private List<RaftPeer> probedVoters() {
-        return isOfApplication() || !raft.members().voters().contains(context.self())
+        return !raft.members().voters().contains(context.self())
                 ? List.of()
                 : raft.members().peers(RaftPeerRole.FOLLOWER);
     }
@@ -85,25 +99,64 @@ final class GroupLeadership implements Succession.Raft {
                 });
     }
 
-    private void onReturn(NodeId voter) {
-        RaftServer server = context.server().get();
-        if (server != null) {
-            context.node().staleConnections().onReturn(server, RaftIds.peerId(voter));
-        }
-    }
-
     Reachability reachability() {
         return reachability;
     }
 
+    /** Returns the last index that each follower has written, or {@link #SILENT}. Empty unless this node leads. */
+    static Map<NodeId, Long> followers(RaftServer.Division division) {
+        long[] written = division.getInfo().getFollowerMatchIndices();
+        // Ratis uses the same order in both.
+        List<ServerRpcProto> all =
+                division.getInfo().getRoleInfoProto().getLeaderInfo().getFollowerInfoList();
+        Map<NodeId, Long> followers = new HashMap<>();
+        for (int i = 0; written != null && written.length == all.size() && i < written.length; i++) {
+            boolean isSilent =
+                    all.get(i).getLastRpcElapsedTimeMs() > division.properties().maxRpcTimeoutMs();
+            followers.put(RaftIds.nodeId(all.get(i).getId().getId()), isSilent ? SILENT : written[i]);
+        }
+        return followers;
+    }
+
+    /** Tests each connection on which entries or votes do not advance, although its member replies on another. */
+    private void watchConnections(RaftServer.Division division) {
+        Set<NodeId> replying = reachability.replying();
+        Map<NodeId, Long> waiting = followers(division);
+        long flushed = division.getRaftLog().getFlushIndex();
+        waiting.entrySet()
+                .removeIf(each ->
+                        each.getValue() == SILENT ? !replying.contains(each.getKey()) : each.getValue() >= flushed);
+        if (division.getInfo().getLeaderId() == null) {
+            replying.forEach(voter -> waiting.put(voter, SILENT));
+        }
+        connections.keySet().retainAll(waiting.keySet());
+        waiting.forEach((peer, position) -> {
+            Stall stall = connections.computeIfAbsent(peer, first -> new Stall());
+            int seconds = stall.update(position, true);
+            // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
+            if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
+                BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.seconds() >= seconds;
+                context.node()
+                        .staleConnections()
+                        .test(division.getRaftServer(), context.settings().group(), RaftIds.peerId(peer), isStalled);
+            }
+        });
+    }
+
     /** Call this once a second. Never blocks. */
     void poll() {
-        RaftServer.Division division = isLeader() ? context.division() : null;
+        raft.participation().abstainFromVotes(isLogStuck());
+        RaftServer.Division division = context.running();
         if (division != null) {
-            PendingTransferFix.apply(division);
+            watchConnections(division);
+            if (isLeader()) {
+                PendingTransferFix.apply(division);
+            }
         }
         if (!isStopping) {
-            reachability.probe();
+            if (!isOfApplication()) {
+                reachability.probe();
+            }
             succession.check();
         }
     }
@@ -114,13 +167,23 @@ final class GroupLeadership implements Succession.Raft {
         return succession.resign();
     }
 
-    /** Returns false in an application's own group. */
+    /** In an application's own group, returns false unless the manifest has stopped. */
     @Override
     public boolean isLeader() {
-        RaftServer.Division division = isOfApplication() ? null : context.division();
-        return division != null
-                && division.getInfo().isAlive()
-                && division.getInfo().isLeader();
+        RaftServer.Division division = isOfApplication() && manifest.stopped() == null ? null : context.running();
+        return division != null && division.getInfo().isLeader();
+    }
+
+    private boolean isLogStuck() {
+        return !isOfApplication() && raft.health().isLogStuck();
+    }
+
+    @Override
+    public @Nullable String handicap() {
+        if (manifest.stopped() != null) {
+            return "this build does not understand the log";
+        }
+        return isLogStuck() ? "the disk of the log hangs" : null;
     }
 
     @Override
@@ -145,33 +208,24 @@ final class GroupLeadership implements Succession.Raft {
 
     /** Uses a worker, because the call needs the server's lock, which a disk that hangs can hold for ever. */
     @Override
-    public CompletableFuture<?> transferTo(NodeId successor) {
-        return CompletableFuture.completedFuture(successor)
-                .thenComposeAsync(this::requestTransfer, transfers)
+    public CompletableFuture<?> transferTo(@Nullable NodeId successor) {
+        return CompletableFuture.completedFuture(null)
+                .thenComposeAsync(now -> requestTransfer(successor), transfers)
                 .orTimeout(2 * TRANSFER_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
     }
 
     /** Calls the server directly, because a firewall may also block this node's connections to itself. */
-    private CompletableFuture<Void> requestTransfer(NodeId successor) {
-        RaftServer server = context.server().get();
-        try {
-            if (server == null) {
-                throw new IOException("The server has not started");
-            }
-            return server.transferLeadershipAsync(new TransferLeadershipRequest(
-                            ClientId.randomId(),
-                            server.getId(),
-                            context.settings().group(),
-                            CallId.getAndIncrement(),
-                            RaftIds.peerId(successor),
-                            TRANSFER_TIMEOUT_MILLIS))
-                    .thenAccept(reply -> {
-                        if (!reply.isSuccess()) {
-                            throw new CompletionException(reply.getException());
-                        }
-                    });
-        } catch (IOException e) {
-            return CompletableFuture.failedFuture(e);
-        }
+    private CompletableFuture<Void> requestTransfer(@Nullable NodeId successor) {
+        RaftServer server = Objects.requireNonNull(context.server().get(), "The server has not started");
+        RaftPeerId to = successor == null ? null : RaftIds.peerId(successor);
+        RaftGroupId group = context.settings().group();
+        var request = new TransferLeadershipRequest(
+                ClientId.randomId(), server.getId(), group, CallId.getAndIncrement(), to, TRANSFER_TIMEOUT_MILLIS);
+        return JavaUtils.callAsUnchecked(() -> server.transferLeadershipAsync(request), CompletionException::new)
+                .thenAccept(reply -> {
+                    if (!reply.isSuccess()) {
+                        throw new CompletionException(reply.getException());
+                    }
+                });
     }
 }

@@ -1,8 +1,9 @@
 package io.filereplication.plugin;
 
 import io.filereplication.GroupId;
+import io.filereplication.Problem;
 import io.filereplication.stream.DataStreamServing;
-import io.filereplication.upgrade.LeaderDuties;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -19,7 +20,7 @@ final class GroupLifecycle {
     private final GroupFiles files;
     private final GroupStatus status;
     private final GroupMonitor monitor;
-    private final LeaderDuties duties;
+    private final Runnable startUpgrade;
     private final DataStreamServing serving;
     private final AtomicBoolean isStarted = new AtomicBoolean();
     private final AtomicBoolean isMonitoring = new AtomicBoolean();
@@ -33,14 +34,14 @@ final class GroupLifecycle {
             GroupFiles files,
             GroupStatus status,
             GroupMonitor monitor,
-            LeaderDuties duties,
+            Runnable startUpgrade,
             DataStreamServing serving) {
         this.group = group;
         this.raft = raft;
         this.files = files;
         this.status = status;
         this.monitor = monitor;
-        this.duties = duties;
+        this.startUpgrade = startUpgrade;
         this.serving = serving;
     }
 
@@ -64,7 +65,7 @@ final class GroupLifecycle {
         if (raft.participation().mayServe() && isServing.compareAndSet(false, true)) {
             status.metrics().register();
             startPuller();
-            duties.begin();
+            startUpgrade.run();
             serving.add(group, files.fileServer());
             if (isStopped) {
                 serving.remove(group);
@@ -91,7 +92,9 @@ final class GroupLifecycle {
 
     /** Call this when a newer process of this node writes into the log. This process must not touch any file from now on. */
     void onReplaced() {
-        status.local().replaced();
+        Problem replaced = Problem.Code.DUPLICATE_ID.problem(
+                "A newer process of this node has taken over: stop this process. Two processes must not share a node id");
+        status.addProblemSource(() -> Optional.of(replaced));
         stopServing();
         files.puller().close();
     }

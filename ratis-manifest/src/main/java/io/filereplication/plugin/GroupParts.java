@@ -6,7 +6,6 @@ import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
-import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
@@ -21,7 +20,6 @@ import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.upgrade.FormatUpgrade;
-import io.filereplication.upgrade.LeaderDuties;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.InstantSource;
@@ -55,6 +53,7 @@ final class GroupParts implements AutoCloseable {
     private final GroupLeadership leadership;
     private final GroupFiles files;
     private final GroupStatus status;
+    private final DiskProbe disks;
     private final MemberRequests requests;
     /** Null unless this group gets the members of an application's group. */
     private final @Nullable Following following;
@@ -137,6 +136,7 @@ final class GroupParts implements AutoCloseable {
                         raft.members()::where,
                         this::newRatisGroup,
                         leadership::transferTo);
+        disks = new DiskProbe(settings.storageRoot(), context::running, raft.health());
         status = new GroupStatus(
                 context,
                 manifest,
@@ -145,6 +145,7 @@ final class GroupParts implements AutoCloseable {
                 raft,
                 leadership.reachability(),
                 files,
+                disks,
                 latencies,
                 host.snapshots(),
                 following == null ? Optional::empty : following::problem);
@@ -161,7 +162,6 @@ final class GroupParts implements AutoCloseable {
                 raft::termReport,
                 files.trash()::handle,
                 leadership.reachability()::report);
-        NodeLog dutiesLog = context.newLog();
         upgrade = new FormatUpgrade(
                 manifest,
                 LogEntries.FORMAT,
@@ -169,17 +169,11 @@ final class GroupParts implements AutoCloseable {
                 raft.writer(),
                 settings.storageRoot().resolve(FilePath.RESERVED_SEGMENT).resolve("upgrade"),
                 InstantSource.system(),
-                dutiesLog);
-        LeaderDuties duties = new LeaderDuties(
-                manifest,
-                context::isLeader,
-                raft.members()::voters,
-                upgrade,
-                successor -> leadership.transferTo(successor).join(),
-                files.clientScheduler(),
-                dutiesLog);
-        GroupMonitor monitor = new GroupMonitor(context, manifest, raft, leadership, files, status.local(), following);
-        lifecycle = new GroupLifecycle(id, raft, files, status, monitor, duties, host.serving());
+                context.newLog());
+        GroupMonitor monitor = new GroupMonitor(
+                context, manifest, raft, leadership, files, disks, following, context.newScheduler("monitor", 2));
+        Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler());
+        lifecycle = new GroupLifecycle(id, raft, files, status, monitor, startUpgrade, host.serving());
         subscribe(store);
     }
 
@@ -273,6 +267,10 @@ final class GroupParts implements AutoCloseable {
         return status;
     }
 
+    DiskProbe disks() {
+        return disks;
+    }
+
     FormatUpgrade upgrade() {
         return upgrade;
     }
@@ -318,7 +316,7 @@ final class GroupParts implements AutoCloseable {
 
         @Override
         public void logFailed(Throwable cause) {
-            raft.health().logFailed(cause);
+            raft.ratis().logFailed(cause);
         }
 
         @Override

@@ -18,6 +18,7 @@ import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Standing;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.status.TermReport;
@@ -57,7 +58,8 @@ final class GroupRaft {
     private final @Nullable Joining joining;
 
     private final MembershipReport report;
-    private final RaftHealth health;
+    private final RaftHealth ratis;
+    private final NodeHealth health;
 
     /**
      * @param stateMachine null if the application's own state machine contains the manifest
@@ -121,8 +123,10 @@ final class GroupRaft {
                 context.newScheduler("reads", 1)));
         joining = enrollment == null || !enrollment.joins() ? null : newJoining(enrollment);
         report = new MembershipReport(participation, enrollment, joining, members, manifest);
-        health = new RaftHealth(
+        ratis = new RaftHealth(
                 settings.group(), context.server()::started, this::exclusion, this::isJoining, context.scheduler());
+        health = new NodeHealth(
+                () -> ratis.problem().isEmpty() && manifest.stopped() == null, writer::stalledFor, context.scheduler());
     }
 
     private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
@@ -258,7 +262,11 @@ final class GroupRaft {
         return report;
     }
 
-    RaftHealth health() {
+    RaftHealth ratis() {
+        return ratis;
+    }
+
+    NodeHealth health() {
         return health;
     }
 }

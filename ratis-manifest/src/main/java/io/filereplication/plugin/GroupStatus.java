@@ -14,19 +14,23 @@ import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.status.Members;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.store.LocalFiles;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
@@ -58,23 +62,25 @@ final class GroupStatus {
             GroupRaft raft,
             Reachability reachability,
             GroupFiles files,
+            DiskProbe disks,
             PullLatencies latencies,
             Snapshots snapshots,
             Supplier<Optional<Problem>> difference) {
-        problemSources.add(difference);
+        problemSources.addAll(List.of(difference, disks::problem));
         NodeId self = context.self();
         RaftGroupId group = context.settings().group();
         Puller puller = files.puller();
         Supplier<Numbers> shipping = snapshots.numbers(group);
         local = new LocalStatus(
                 self,
-                context::division,
+                context::opened,
                 raft.members()::where,
-                raft.health(),
+                raft.ratis(),
                 manifest,
                 puller,
                 !context.settings().filter().equals(ReplicationFilter.ALL),
                 store,
+                disks::space,
                 () -> Stream.of(
                                 snapshots.problems(group),
                                 raft.report().problems(),
@@ -82,43 +88,32 @@ final class GroupStatus {
                                 addedProblems())
                         .flatMap(List::stream)
                         .toList(),
-                files.writeHealth()::problem,
-                context.scheduler());
+                raft.health(),
+                context.scheduler(),
+                context.scheduler().nanoTime());
         Supplier<Reading> reading = () -> new Reading(
                 puller.stats(),
                 latencies.counts(),
                 files.fetcher().rejections(),
-                readiness(puller),
+                readiness(puller, raft.health()),
                 manifest.statistics(),
                 snapshotsOf(stateMachine),
                 shipping.get(),
                 files.fileServer().stats(),
                 raft.writer().numbers(),
                 context.server().isExposed(),
-                membersOf(
-                        context,
-                        raft,
-                        files.writeHealth().problem().isPresent(),
-                        difference.get().isPresent()),
+                membersOf(context, raft, difference.get().isPresent()),
                 hostOf(local));
         metrics = context.own(
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
         context.own(context.node().metrics().add(metrics));
-        members = new Members(
-                self,
-                local::node,
-                local::file,
-                raft.histories().transport(raft.members()::all),
-                context.continuations());
-        voters = new Members(
-                self,
-                local::node,
-                local::file,
-                raft.histories().transport(() -> raft.members().peers(RaftPeerRole.FOLLOWER)),
-                context.continuations());
+        Function<Supplier<Collection<RaftPeer>>, Members> collecting = peers ->
+                new Members(self, local::node, local::file, raft.histories().transport(peers), context.continuations());
+        members = collecting.apply(raft.members()::all);
+        voters = collecting.apply(() -> raft.members().peers(RaftPeerRole.FOLLOWER));
     }
 
-    private static Reading.Members membersOf(GroupContext context, GroupRaft raft, boolean writesFail, boolean differ) {
+    private static Reading.Members membersOf(GroupContext context, GroupRaft raft, boolean differ) {
         Map<NodeId, Boolean> responding = new HashMap<>();
         for (NodeId member : raft.members().members()) {
             if (!member.equals(context.self())) {
@@ -135,7 +130,7 @@ final class GroupStatus {
         RaftServer.Division division = context.division();
         boolean hasLeader = division != null
                 && division.getInfo().getLeaderId() != null
-                && raft.health().problem().isEmpty();
+                && raft.ratis().problem().isEmpty();
         return new Reading.Members(
                 hasLeader && context.isLeader(),
                 hasLeader,
@@ -144,12 +139,12 @@ final class GroupStatus {
                         .filter(voter -> responding.getOrDefault(voter, true))
                         .count(),
                 responding,
-                writesFail,
+                raft.health().writeProblem().isPresent(),
                 differ);
     }
 
     private static Reading.Host hostOf(LocalStatus status) {
-        LocalStatus.Space space = status.space();
+        var space = status.space().get();
         String version = LocalStatus.version();
         var trash = status.trash();
         return new Reading.Host(
@@ -163,12 +158,13 @@ final class GroupStatus {
                 trash.earlyFiles());
     }
 
-    private static Reading.Readiness readiness(Puller puller) {
+    private static Reading.Readiness readiness(Puller puller, NodeHealth health) {
         return new Reading.Readiness(
                 puller.fullyCaughtUp(),
                 puller.catchUpCompleted(),
                 puller.caughtUpIndex(),
-                puller.problem().isPresent());
+                puller.problem().isPresent(),
+                health.statistics());
     }
 
     void addProblemSource(Supplier<Optional<Problem>> source) {

@@ -31,6 +31,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -39,6 +40,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -90,7 +92,7 @@ public final class ReplicatedGroup {
      * contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
-        parts.raft().health().logFailed(cause);
+        parts.raft().ratis().logFailed(cause);
     }
 
     /**
@@ -107,8 +109,8 @@ public final class ReplicatedGroup {
 
     /**
      * Returns true if this node has applied everything that was committed before its process started, and has every file that was
-     * missing then. False after an installed snapshot until its files are here, and while this node does not follow the log. Takes
-     * no lock. {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
+     * missing then. False after an installed snapshot until its files are here, while this node does not follow the log, and while
+     * its disk hangs or fails. Newer files can be missing. Takes no lock. {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
      */
     public boolean fullyCaughtUp() {
         return parts.files().puller().fullyCaughtUp();
@@ -325,9 +327,13 @@ public final class ReplicatedGroup {
         return parts.files().replication().surplus();
     }
 
-    /** See {@link LocalFileReplication#acceptManifestAsync}. */
+    /** See {@link LocalFileReplication#acceptManifestAsync}. Also ends the warning about a storage root that was replaced. */
     public CompletableFuture<Void> acceptManifestAsync() {
-        return parts.files().replication().acceptManifestAsync();
+        Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks()::acceptRoot, CompletionException::new);
+        return parts.files()
+                .replication()
+                .acceptManifestAsync()
+                .thenRunAsync(acceptRoot, parts.context().continuations());
     }
 
     /** See {@link LocalFileReplication#published}. */
@@ -345,9 +351,10 @@ public final class ReplicatedGroup {
         parts.files().replication().unregistrable(prefix, each);
     }
 
-    /** The reason why Ratis does not work for this group on this node, and if a restart helps. Empty if Ratis works. */
+    /** The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage root that has vanished. */
     public Optional<RaftHealth.Problem> raftProblem() {
-        return parts.raft().health().problem();
+        GroupRaft raft = parts.raft();
+        return raft.ratis().problem().or(() -> raft.health().diskProblem().filter(RaftHealth.Problem::needsRestart));
     }
 
     /**

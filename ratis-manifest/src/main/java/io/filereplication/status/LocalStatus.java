@@ -6,6 +6,7 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.disk.Disk.Space;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.StoppedBefore;
@@ -37,71 +38,30 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** Reports the status of this node. Thread-safe. Reads only memory, so any thread of Ratis may call it. */
-public final class LocalStatus {
-    private final NodeId self;
-    private final Supplier<RaftServer.@Nullable Division> served;
-    private final UnaryOperator<RaftPeer> where;
-    private final RaftHealth raft;
-    private final Manifest manifest;
-    private final Puller puller;
-    private final boolean hasFilter;
-    private final LocalFiles files;
-    private final Supplier<List<Problem>> otherProblems;
-    private final Supplier<Optional<Problem>> writeProblem;
-    private final Ticker time;
-    private final long begunNanos;
-    private volatile Space space = new Space(0, 0);
-    private volatile boolean replaced;
-
-    /** The space on the disk of the files. */
-    public record Space(long freeBytes, long totalBytes) {}
-
-    /** {@code served} returns null while the server does not serve the group, and {@code where} a member with the addresses that this node uses. */
-    public LocalStatus(
-            NodeId self,
-            Supplier<RaftServer.@Nullable Division> served,
-            UnaryOperator<RaftPeer> where,
-            RaftHealth raft,
-            Manifest manifest,
-            Puller puller,
-            boolean hasFilter,
-            LocalFiles files,
-            Supplier<List<Problem>> otherProblems,
-            Supplier<Optional<Problem>> writeProblem,
-            Ticker time) {
-        this.self = self;
-        this.served = served;
-        this.where = where;
-        this.raft = raft;
-        this.manifest = manifest;
-        this.puller = puller;
-        this.hasFilter = hasFilter;
-        this.files = files;
-        this.otherProblems = otherProblems;
-        this.writeProblem = writeProblem;
-        this.time = time;
-        this.begunNanos = time.nanoTime();
-    }
-
-    /** Reports the space on the disk of the files. */
-    public void space(long freeBytes, long totalBytes) {
-        space = new Space(freeBytes, totalBytes);
-    }
-
+/**
+ * Reports the status of this node. Thread-safe. Reads only memory, so any thread of Ratis may call it.
+ *
+ * @param served returns null until the group has opened its log
+ * @param where returns a member with the addresses that this node uses
+ * @param space returns the space on the disk of the files; zeros until it is known
+ */
+public record LocalStatus(
+        NodeId self,
+        Supplier<RaftServer.@Nullable Division> served,
+        UnaryOperator<RaftPeer> where,
+        RaftHealth raft,
+        Manifest manifest,
+        Puller puller,
+        boolean hasFilter,
+        LocalFiles files,
+        Supplier<Space> space,
+        Supplier<List<Problem>> otherProblems,
+        NodeHealth health,
+        Ticker time,
+        long begunNanos) {
     /** The version of this build, or an empty string if it has none. */
     public static String version() {
         return Objects.requireNonNullElse(LocalStatus.class.getPackage().getImplementationVersion(), "");
-    }
-
-    /** The last reported space; zeros before the first report. */
-    public Space space() {
-        return space;
-    }
-
-    /** Call this when a newer process of this node has taken over. */
-    public void replaced() {
-        replaced = true;
     }
 
     /** Encodes which of the requested paths this node's filter excludes. */
@@ -132,14 +92,13 @@ public final class LocalStatus {
     }
 
     public NodeStatus node() {
-        RaftServer.Division division = division();
+        RaftServer.Division division = served.get();
         PullerStats stats = puller.stats();
         RaftPeerId leader = division == null ? null : division.getInfo().getLeaderId();
-        Optional<Problem> ofWrites = writeProblem.get();
         List<Problem> problems = problems(division, stats);
-        ofWrites.ifPresent(problems::add);
+        health.writeProblem().ifPresent(problems::add);
         Map<String, Long> statistics = new LinkedHashMap<>(stats.toMap());
-        statistics.put(WriteOutlook.WRITES_FAILING, ofWrites.isPresent() ? 1L : 0L);
+        statistics.putAll(health.statistics());
         return new NodeStatus(
                 self,
                 role(division),
@@ -149,8 +108,8 @@ public final class LocalStatus {
                 manifest.appliedIndex(),
                 manifest.count(),
                 manifest.bytes(),
-                // The puller polls Raft's health only once a second.
-                puller.fullyCaughtUp() && raft.problem().isEmpty(),
+                // The puller learns of the health only once a second.
+                puller.fullyCaughtUp() && health.isFit(),
                 puller.catchUpCompleted(),
                 puller.caughtUpIndex(),
                 members(division),
@@ -164,7 +123,7 @@ public final class LocalStatus {
     private NodeStatus.ProcessStatus process(PullerStats stats) {
         Map<NodeId, Long> received = new HashMap<>();
         stats.peers().forEach((peer, numbers) -> received.put(peer, numbers.bytes()));
-        Space now = space;
+        Space now = space.get();
         return new NodeStatus.ProcessStatus(
                 version(),
                 Duration.ofNanos(time.nanoTime() - begunNanos),
@@ -182,12 +141,6 @@ public final class LocalStatus {
                 oldest == null ? 0 : Duration.between(oldest, Instant.now()).toMillis();
         return new NodeStatus.Trash(
                 trash.files(), trash.bytes(), Math.max(0, ageMillis), trash.maxBytes(), trash.earlyFiles());
-    }
-
-    private RaftServer.@Nullable Division division() {
-        RaftServer.Division division = served.get();
-        // Ratis sets the first role when it has opened the log. Until then, other calls throw.
-        return division == null || division.getInfo().getCurrentRole() == null ? null : division;
     }
 
     private static NodeStatus.Role role(RaftServer.@Nullable Division division) {
@@ -234,11 +187,7 @@ public final class LocalStatus {
                     .with("index", stopped.index())
                     .with("format", stopped.neededFormat()));
         }
-        if (replaced) {
-            problems.add(
-                    Code.DUPLICATE_ID.problem(
-                            "A newer process of this node has taken over: stop this process. Two processes must not share a node id"));
-        }
+        health.diskProblem().map(RaftHealth.Problem::details).ifPresent(problems::add);
         problems.addAll(otherProblems.get());
         displaced().ifPresent(problems::add);
         puller.problem().map(Code.HISTORY_MISMATCH::problem).ifPresent(problems::add);

@@ -31,7 +31,8 @@ import org.jspecify.annotations.Nullable;
  * @param members the group, from this node's Raft configuration
  * @param problems reasons why this node does not work normally, one sentence each
  * @param failures failed pulls with the reason of the last attempt, at most {@value #MAX_FAILURES}
- * @param statistics all numbers of {@code PullerStats.toMap}, and {@code writes_failing}: 1 while the node's writes fail
+ * @param statistics all numbers of {@code PullerStats.toMap}, and the metrics {@code writes_failing}, {@code disk_failing},
+ *     {@code stale_seconds} and those that end with {@code _stalled_seconds}
  * @param process the node's process and disk, or null if the node has an older build
  * @param problemDetails the same problems in the same order, with their codes and facts
  */

@@ -21,7 +21,7 @@ import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks that Ratis works for one group on this node.
+ * Checks that Ratis works for one group on this node, which is one input of {@link NodeHealth}.
  *
  * <p>Ratis 3.3.0 does not recover from some failures. After one I/O error it never writes its log again, even if the
  * cause is gone. A server closes itself after a long pause of the process. In both cases the process keeps running, but
@@ -143,7 +143,8 @@ public final class RaftHealth {
                                     "This node is not a member any more: stop it, or restart it and add it again (changeMembers)"),
                             false);
         }
-        Duration silence = leaderSilence(division.getInfo());
+        noteLeader(division.getInfo());
+        Duration silence = silence();
         return silence.compareTo(MAX_LEADERLESS) < 0
                 ? Optional.empty()
                 : found(noLeader("for " + silence.toSeconds() + " s").with("seconds", silence.toSeconds()), false);
@@ -166,11 +167,8 @@ public final class RaftHealth {
         return division.getRaftConf().getPeer(self, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null;
     }
 
-    /**
-     * Returns how long this node has had no leader. A leader that loses its quorum steps down within an election
-     * timeout.
-     */
-    private Duration leaderSilence(DivisionInfo info) {
+    /** A leader that loses its quorum steps down within an election timeout. */
+    private void noteLeader(DivisionInfo info) {
         long now = time.nanoTime();
         if (info.isLeader()) {
             heardAt(now);
@@ -182,7 +180,11 @@ public final class RaftHealth {
                 heardAt(now - Duration.ofMillis(silentMillis).toNanos());
             }
         }
-        return Duration.ofNanos(now - leaderHeardNanos.get());
+    }
+
+    /** The time since {@link #problem} last found a sign of a leader. */
+    public Duration silence() {
+        return Duration.ofNanos(time.nanoTime() - leaderHeardNanos.get());
     }
 
     private void heardAt(long nanos) {

@@ -1,6 +1,7 @@
 package io.filereplication.status;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Collectors;
@@ -11,13 +12,10 @@ import org.jspecify.annotations.Nullable;
  *
  * @param voters the number of voters, or 0 if no member knows them
  * @param answering the voters that replied
- * @param working the voters that lead or follow the leader and apply its log; 0 if no leader replied
+ * @param working the voters that lead or follow the leader, apply its log and have working disks; 0 if no leader replied
  * @param failing the members that report that their writes fail
  */
 public record WriteOutlook(int voters, int answering, int working, List<NodeId> failing) {
-    /** The name of a member's statistic. */
-    static final String WRITES_FAILING = "writes_failing";
-
     /** Judges the replies of all members. */
     public static WriteOutlook of(GroupOverview group) {
         List<NodeStatus> nodes = group.nodes().values().stream()
@@ -43,9 +41,11 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
                 .toList();
         long working = answering.stream()
                 .filter(node -> follows(node, leader) && group.late(node).isEmpty())
+                .filter(node -> node.problemDetails().stream()
+                        .noneMatch(each -> each.code() == Code.DISK_FAILS || each.code() == Code.LOG_UNWRITABLE))
                 .count();
         List<NodeId> failing = nodes.stream()
-                .filter(node -> node.statistic(WRITES_FAILING) > 0)
+                .filter(node -> node.statistic(NodeHealth.WRITES_FAILING) > 0)
                 .map(NodeStatus::id)
                 .toList();
         return new WriteOutlook(voters.size(), answering.size(), (int) working, failing);

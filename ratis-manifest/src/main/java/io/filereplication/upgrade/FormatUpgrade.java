@@ -5,6 +5,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
+import io.filereplication.time.Scheduler;
 import io.filereplication.write.Writer;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,6 +17,7 @@ import java.time.InstantSource;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ExecutionException;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -80,13 +82,22 @@ public final class FormatUpgrade {
         this.log = log;
     }
 
-    /**
-     * Checks the formats in the members' sessions. Each node calls this every few seconds. A leader also enables the format when the
-     * rollback window is over.
-     */
+    /** Calls {@link #poll} every few seconds, until {@code scheduler} is closed. */
+    public void start(BooleanSupplier isLeader, Scheduler scheduler) {
+        scheduler.executeAfter(Duration.ofSeconds(5), () -> {
+            try {
+                poll(isLeader.getAsBoolean());
+            } catch (IOException | RuntimeException e) {
+                log.failure(LOG, "the check of the log formats failed and will be retried", e);
+            }
+            start(isLeader, scheduler);
+        });
+    }
+
+    /** Checks the formats in the members' sessions. A leader also enables the format when the rollback window is over. */
     public void poll(boolean isLeader) throws IOException {
         // Before the session is open, the manifest may show members as they were in the past.
-        if (!writer.opened().isDone()) {
+        if (!writer.opened().isDone() || manifest.stopped() != null) {
             return;
         }
         int common = newestFormat;

@@ -5,6 +5,7 @@ import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.Puller;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
 import java.time.InstantSource;
@@ -36,7 +37,7 @@ public record LocalNode(
         Writer writer,
         WriteQuorum writeQuorum,
         Forwarder forwarder,
-        WriteHealth health,
+        NodeHealth health,
         int copies,
         Scheduler scheduler,
         Executor application,

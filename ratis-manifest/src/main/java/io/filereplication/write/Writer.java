@@ -709,7 +709,7 @@ public final class Writer implements AutoCloseable {
     }
 
     /** How long calls have waited for one log entry; zero if there are none. A call in flight counts even after its timeout. */
-    synchronized Duration stalledFor() {
+    public synchronized Duration stalledFor() {
         long now = scheduler.nanoTime();
         if (!inFlight.isEmpty()) {
             return Duration.ofNanos(now - inFlightSinceNanos);

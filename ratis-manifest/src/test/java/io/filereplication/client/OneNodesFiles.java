@@ -26,6 +26,7 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
@@ -34,7 +35,6 @@ import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
 import io.filereplication.write.FakeLog;
 import io.filereplication.write.LocalNode;
-import io.filereplication.write.WriteHealth;
 import io.filereplication.write.Writer;
 import io.filereplication.write.WriterSettings;
 import java.time.Duration;
@@ -72,7 +72,7 @@ public final class OneNodesFiles {
     public final Puller puller;
     public final Writer writer;
     public final LocalNode node;
-    public final WriteHealth health;
+    public final NodeHealth health;
     public final LocalFileReplication files;
     /** A majority of them must hold a file before it is registered. */
     public Set<NodeId> voters = Set.of(SELF);
@@ -136,7 +136,7 @@ public final class OneNodesFiles {
                 Duration.ofMinutes(1),
                 true,
                 NodeLog.of(SELF, FakeLog.GROUP, time));
-        health = new WriteHealth(writer, time);
+        health = new NodeHealth(() -> true, writer::stalledFor, time);
         Forwarder forwarder = new Forwarder(SELF, () -> voters, this::hold, new PeerHealth(time), time, true);
         node = new LocalNode(
                 SELF, log.manifest, local, puller, writer, holders, forwarder, health, 0, time, Runnable::run, CLOCK);

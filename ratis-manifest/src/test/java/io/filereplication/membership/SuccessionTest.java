@@ -18,9 +18,11 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Voters probe each other over a simulated network, in a random order in each round. {@code n1} leads at first. */
@@ -29,11 +31,12 @@ final class SuccessionTest {
     private final Set<Route> blocked = new HashSet<>();
     private final Set<Integer> older = new HashSet<>();
     private final Set<Integer> unfit = new HashSet<>();
+    private final Set<Integer> handicapped = new HashSet<>();
     private final Set<Integer> lowPriority = new HashSet<>();
-    private final List<Route> returns = new ArrayList<>();
     private final List<Integer> transfers = new ArrayList<>();
     private final Random random = new Random(1);
     private int leader = 1;
+    private int stepDowns;
     private boolean transfersFail;
     private int probes;
 
@@ -59,12 +62,8 @@ final class SuccessionTest {
 
         Node(int self) {
             this.self = self;
-            reachability = new Reachability(
-                    id(self),
-                    this,
-                    voter -> connect(voter, Port.DATA),
-                    () -> !unfit.contains(self),
-                    voter -> returns.add(new Route(self, number(voter), Port.RAFT)));
+            reachability =
+                    new Reachability(id(self), this, voter -> connect(voter, Port.DATA), () -> !unfit.contains(self));
             succession = new Succession(reachability, this, NodeLog.of(id(self), null, () -> 0));
         }
 
@@ -97,6 +96,11 @@ final class SuccessionTest {
         }
 
         @Override
+        public @Nullable String handicap() {
+            return handicapped.contains(self) ? "its disk hangs" : null;
+        }
+
+        @Override
         public boolean hasHighestPriority(NodeId voter) {
             return !lowPriority.contains(number(voter));
         }
@@ -107,7 +111,12 @@ final class SuccessionTest {
         }
 
         @Override
-        public CompletableFuture<?> transferTo(NodeId successor) {
+        public CompletableFuture<?> transferTo(@Nullable NodeId successor) {
+            if (successor == null) {
+                stepDowns++;
+                leader = 0;
+                return CompletableFuture.completedFuture(null);
+            }
             transfers.add(number(successor));
             if (transfersFail) {
                 return CompletableFuture.failedFuture(new IOException("it does not catch up"));
@@ -271,17 +280,55 @@ final class SuccessionTest {
     }
 
     @Test
-    void theReturnOfAVoterIsReportedOnceAndOnlyAfterALongSilence() {
+    void aHandicappedLeaderHandsOverToAVoterThatMayLead() {
+        unfit.add(3);
         start(3);
-        for (int rounds : List.of(1, 2, 30)) {
-            block(1, 2);
-            pass(rounds);
-            assertThat(returns).isEmpty();
-            blocked.clear();
-            pass(5);
-        }
+        handicapped.add(1);
 
-        assertThat(returns).containsExactly(new Route(1, 2, Port.RAFT));
+        pass(1);
+        assertThat(transfers).containsExactly(2);
+        pass(100);
+
+        assertThat(transfers).containsExactly(2);
+        assertThat(stepDowns).isZero();
+    }
+
+    @Test
+    void aHandicappedLeaderWithTheHighestPriorityStepsDownEachTimeThatItIsElected() {
+        lowPriority.addAll(List.of(2, 3));
+        start(3);
+        handicapped.add(1);
+
+        pass(2);
+        leader = 1;
+        pass(1);
+
+        assertThat(transfers).isEmpty();
+        assertThat(stepDowns).isEqualTo(2);
+    }
+
+    @Test
+    void aHandicappedLeaderStepsDownIfTheTransferFails() {
+        start(3);
+        transfersFail = true;
+        handicapped.add(1);
+
+        pass(1);
+
+        assertThat(transfers).hasSize(1);
+        assertThat(stepDowns).isOne();
+    }
+
+    /** A leader whose build is too old still votes, so a group of two goes on. */
+    @ParameterizedTest
+    @CsvSource({"1, 1", "2, 2"})
+    void aHandicappedLeaderNeedsOnlyOneOtherVoter(int voters, int nextLeader) {
+        start(voters);
+        handicapped.add(1);
+
+        pass(20);
+
+        assertThat(leader).isEqualTo(nextLeader);
     }
 
     @Test

@@ -211,4 +211,18 @@ final class FormatUpgradeTest {
         assertThat(upgrade.enableNow(Set.of())).as("nothing to do").isEqualTo(OLD);
         assertThat(enabled).isEmpty();
     }
+
+    @Test
+    void aStartedUpgradeChecksTheFormatsByItself() {
+        start(NEW);
+        members = Set.of(SELF);
+        upgrade.start(() -> true, scheduler);
+        scheduler.advance(Duration.ofSeconds(5));
+        assertThat(enabled).isEmpty();
+
+        now = now.plus(FormatUpgrade.ROLLBACK_WINDOW);
+        scheduler.advance(Duration.ofSeconds(5));
+
+        assertThat(enabled).contains(NEW);
+    }
 }

@@ -8,6 +8,7 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.lang.reflect.Field;
+import java.net.InetAddress;
 import java.net.Socket;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -34,7 +35,10 @@ class IdleLogTest {
         EmbeddedMember member = EmbeddedMember.of("n1", directory);
         try (FileReplicationServer server = member.builder(RaftGroup.valueOf(RaftGroupId.randomId(), member.peer()))
                 .build()) {
-            assertThat(logOfProbe(member)).as("plain Ratis").contains("LoggingHandler");
+            // Before the start, this is plain Ratis. It binds the port in the background.
+            await().atMost(TIMEOUT)
+                    .ignoreExceptions()
+                    .until(() -> logOfProbe(member).contains("LoggingHandler"));
 
             server.start();
 
@@ -49,7 +53,7 @@ class IdleLogTest {
         ByteArrayOutputStream written = new ByteArrayOutputStream();
         PrintStream standardError = System.err;
         System.setErr(new PrintStream(written, true, UTF_8));
-        try (Socket probe = new Socket("127.0.0.1", member.dataPort())) {
+        try (Socket probe = new Socket(InetAddress.getLoopbackAddress(), member.dataPort())) {
             probe.setSoTimeout((int) TIMEOUT.toMillis());
             probe.shutdownOutput();
             // The server closes its side only after it has logged the connection.

@@ -29,6 +29,7 @@ import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.status.TermReport;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import io.filereplication.store.LocalFiles;
@@ -39,7 +40,6 @@ import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
 import io.filereplication.write.LocalNode;
-import io.filereplication.write.WriteHealth;
 import io.filereplication.write.Writer;
 import io.filereplication.write.WriterSettings;
 import java.io.IOException;
@@ -318,7 +318,7 @@ final class Life {
                 writer,
                 quorum,
                 new Forwarder(node.id(), membership(voters -> {}), peers, health, pool(Forwarder.WORKERS), relays),
-                new WriteHealth(writer, scheduler),
+                new NodeHealth(() -> true, writer::stalledFor, scheduler),
                 world.copies(),
                 client,
                 callback -> kernel.spawn(process, "callback", callback),

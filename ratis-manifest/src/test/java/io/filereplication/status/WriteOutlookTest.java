@@ -3,17 +3,19 @@ package io.filereplication.status;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem.Code;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 final class WriteOutlookTest {
     private static final List<NodeId> IDS = List.of(NodeId.of("n1"), NodeId.of("n2"), NodeId.of("n3"));
 
     /** All members follow n1. Only n2 has statistics, as if the others had an older build. */
-    private static WriteOutlook outlook(long writesFailing) {
+    private static WriteOutlook outlook(long writesFailing, Code... ofN2) {
         Map<NodeId, MemberAnswer<NodeStatus>> replies = new TreeMap<>();
         List<NodeStatus.Member> members =
                 IDS.stream().map(id -> new NodeStatus.Member(id, "", "", false)).toList();
@@ -37,9 +39,22 @@ final class WriteOutlookTest {
                             members,
                             List.of(),
                             List.of(),
-                            statistics)));
+                            statistics,
+                            null,
+                            id.equals(IDS.get(1))
+                                    ? Stream.of(ofN2)
+                                            .map(code -> code.problem(""))
+                                            .toList()
+                                    : List.of())));
         }
         return WriteOutlook.of(new GroupOverview(replies, Set.of(), -1));
+    }
+
+    @Test
+    void aVoterWhoseDiskHangsOrFailsDoesNotCount() {
+        assertThat(outlook(0, Code.DISK_FAILS).sentence()).isEqualTo("writes go on; one more failure stops them");
+        assertThat(outlook(0, Code.LOG_UNWRITABLE).spareVoters()).isZero();
+        assertThat(outlook(0, Code.ROOT_REPLACED).spareVoters()).isOne();
     }
 
     @Test

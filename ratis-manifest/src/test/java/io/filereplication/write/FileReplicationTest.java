@@ -162,15 +162,15 @@ final class FileReplicationTest {
         node.log.otherwise = Fate.LOST;
         var unused = node.files.awaitCurrent();
         node.time.advance(Duration.ofSeconds(9));
-        assertThat(node.health.problem()).isEmpty();
+        assertThat(node.health.writeProblem()).isEmpty();
 
         node.time.advance(Duration.ofSeconds(51));
-        assertThat(node.health.problem().orElseThrow().sentence())
+        assertThat(node.health.writeProblem().orElseThrow().sentence())
                 .startsWith("Writes fail: the log has taken no entry of this node for 60 s");
 
         node.log.otherwise = Fate.ANSWERED;
         node.time.advance(Duration.ofSeconds(5));
-        assertThat(node.health.problem()).isEmpty();
+        assertThat(node.health.writeProblem()).isEmpty();
     }
 
     @ParameterizedTest
@@ -180,10 +180,10 @@ final class FileReplicationTest {
         node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("write .filereplication/partial"));
         assertThat(put(A, BYTES)).isCompletedExceptionally();
         node.time.advance(Duration.ofSeconds(10));
-        assertThat(node.health.problem()).as("after one failure").isEmpty();
+        assertThat(node.health.writeProblem()).as("after one failure").isEmpty();
         assertThat(put(A, BYTES)).isCompletedExceptionally();
         node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> false);
-        assertThat(node.health.problem().orElseThrow().code()).isEqualTo(Code.DISK_FULL);
+        assertThat(node.health.writeProblem().orElseThrow().code()).isEqualTo(Code.DISK_FULL);
 
         if (succeeds) {
             put(A, BYTES).join();
@@ -191,7 +191,7 @@ final class FileReplicationTest {
             node.time.advance(Duration.ofSeconds(30));
         }
 
-        assertThat(node.health.problem()).isEmpty();
+        assertThat(node.health.writeProblem()).isEmpty();
     }
 
     @Test

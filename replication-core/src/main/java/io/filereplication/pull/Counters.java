@@ -112,6 +112,7 @@ final class Counters {
         boolean isQueued = pull.state instanceof Pull.Queued;
         count(numbers, PullNumber.QUEUE_DEPTH, isQueued);
         count(numbers, PullNumber.IN_FLIGHT, pull.isInFlight());
+        count(numbers, PullNumber.PUBLISHING, pull.isInFlight() && !(pull.state instanceof Pull.Running));
         count(numbers, PullNumber.UNAVAILABLE, pull.findings.isUnavailable());
         count(numbers, PullNumber.WITHOUT_ROOM, pull.failures.lacksSpace() && pull.awaitsFetch());
         count(numbers, PullNumber.BLOCKED, pull.failures.isBlocked());

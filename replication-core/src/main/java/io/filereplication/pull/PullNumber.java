@@ -28,6 +28,7 @@ public enum PullNumber {
     PAUSED(false, "1 if this node's application or operator has paused pulling", "Look if nobody intended the pause"),
     QUEUE_DEPTH(false, "Pulls that wait for a worker or for verification", ""),
     IN_FLIGHT(false, "Pulls that a worker is processing", ""),
+    PUBLISHING(false, "Complete files that are getting their paths, or are next", ""),
     ENQUEUED(true, "Pulls added to the queue, after a registration, a scan or a request", ""),
     SKIPPED_SELF(true, "Registrations skipped because this node wrote the file and has it", ""),
     SKIPPED_LOCAL(true, "Files skipped because they were already here", ""),

@@ -247,7 +247,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         owner.work(() -> parts.waiters().paths().forEach(this::endOutdatedPuts));
     }
 
-    /** Sets whether new log entries reach this node; initially true. While they do not, {@link #fullyCaughtUp} is false. */
+    /** Sets whether new log entries reach this node and its disk; initially true. While they do not, {@link #fullyCaughtUp} is false. */
     public void followsLog(boolean now) {
         readiness.followsLog(now);
     }

@@ -31,6 +31,7 @@ public final class Advice {
             case DISK_FULL -> "'rm' deletes files, and 'trash empty' frees their space";
             case DELETE_BLOCKED -> "'catch-up' starts a scan";
             case HISTORY_MISMATCH -> "'verify --accept' accepts the manifest";
+            case ROOT_REPLACED -> "'verify --accept' accepts it";
             case FILES_DISPLACED ->
                 "'restore --list' on this node shows them, and 'restore --replace PATH' brings one back";
             case SPLIT_BRAIN, LOGS_DIVERGED, NOT_A_MEMBER, NEVER_ADDED, REMOVED, MEMBER_TOO_OLD ->

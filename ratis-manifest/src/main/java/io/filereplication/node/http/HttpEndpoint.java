@@ -96,7 +96,7 @@ public final class HttpEndpoint implements AutoCloseable {
     private HttpEndpoint(FileReplicationNode node, String groupName, InetSocketAddress address) throws IOException {
         this.node = node;
         this.name = node.server().getId() + "@" + groupName;
-        this.probe = new NodeProbe(node);
+        this.probe = new NodeProbe(node.group());
         ReplicatedGroup group = node.group();
         this.watch = new GroupWatch(group.members(), group::hasOtherHistory, group::sinceAnswer, System::nanoTime);
         this.network = new NioEventLoopGroup(1, threads("-http"));

@@ -2,7 +2,6 @@ package io.filereplication.node.http;
 
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
-import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.PullerStats;
@@ -14,15 +13,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /** Computes the health and the readiness of a node, as lists of problems. */
-final class NodeProbe {
+record NodeProbe(ReplicatedGroup group) {
     /** The problems of the status that explain missing files. */
-    private static final Set<Code> OF_PULLS = Set.of(Code.PULLING_PAUSED, Code.DISK_FULL, Code.PATH_BLOCKED);
-
-    private final ReplicatedGroup group;
-
-    NodeProbe(FileReplicationNode node) {
-        this.group = node.group();
-    }
+    private static final Set<Code> OF_PULLS =
+            Set.of(Code.PULLING_PAUSED, Code.DISK_FULL, Code.DISK_FAILS, Code.PATH_BLOCKED);
 
     /** The problems that only a restart of the node can fix. */
     List<Problem> needsRestart() {
@@ -41,6 +35,7 @@ final class NodeProbe {
         group.members().here().problemDetails().stream()
                 .filter(problem ->
                         problem.code() == Code.BUILD_TOO_OLD || (!isCaughtUp && OF_PULLS.contains(problem.code())))
+                .filter(problem -> !reasons.contains(problem))
                 .forEach(reasons::add);
         if (isCaughtUp) {
             return reasons;

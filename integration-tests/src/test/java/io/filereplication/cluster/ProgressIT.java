@@ -1,0 +1,136 @@
+package io.filereplication.cluster;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
+import io.filereplication.log.Closer;
+import io.filereplication.status.NodeStatus;
+import java.lang.reflect.Field;
+import java.lang.reflect.Proxy;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.UnaryOperator;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.statemachine.StateMachine;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Writes resume although a member or a connection that has stopped advancing still replies to heartbeats. */
+class ProgressIT {
+    @TempDir
+    Path directory;
+
+    private final Closer closer = new Closer("test");
+    private TestCluster cluster;
+
+    @BeforeEach
+    void create() {
+        cluster = closer.add(new TestCluster(directory, 3).holdingMajority());
+    }
+
+    @AfterEach
+    void close() {
+        closer.close();
+    }
+
+    /** Starts the members with a group that lists each of them as {@code listed} says. */
+    private void start(UnaryOperator<RaftPeer> listed) throws Exception {
+        RaftGroup group = RaftGroup.valueOf(
+                cluster.id(),
+                cluster.members().stream().map(Member::peer).map(listed).toList());
+        for (Member member : cluster.members()) {
+            member.start(group);
+        }
+        List.of(1, 2, 3).forEach(cluster::awaitCaughtUp);
+    }
+
+    /** A put that times out is repeated, because the machine may be busy. */
+    private void put(Member member, String path) throws Exception {
+        Path source = Files.writeString(directory.resolve(path), path);
+        cluster.await(
+                "a put on " + member,
+                () -> member.node().files().put(FilePath.of(path), source, Attributes.NONE) != null);
+    }
+
+    private static NodeStatus status(Member member) {
+        return member.node().group().members().here();
+    }
+
+    /** Makes the thread that writes the log wait before each flush, until the result is closed. */
+    private static AutoCloseable hangLog(RaftServer.Division division) throws Exception {
+        Field ofLog = division.getRaftLog().getClass().getDeclaredField("fileLogWorker");
+        ofLog.setAccessible(true);
+        Object worker = ofLog.get(division.getRaftLog());
+        Field machine = worker.getClass().getDeclaredField("stateMachine");
+        machine.setAccessible(true);
+        CompletableFuture<Void> repaired = new CompletableFuture<>();
+        machine.set(
+                worker,
+                Proxy.newProxyInstance(
+                        StateMachine.class.getClassLoader(),
+                        new Class<?>[] {StateMachine.class},
+                        (proxy, method, arguments) -> {
+                            repaired.join();
+                            return method.invoke(division.getStateMachine(), arguments);
+                        }));
+        return () -> repaired.complete(null);
+    }
+
+    @Test
+    void aLeaderWhoseLogHangsGivesWayAlthoughItHasTheHighestPriority() throws Exception {
+        start(peer -> RaftPeer.newBuilder(peer)
+                .setPriority(peer.equals(cluster.peer(1)) ? 1 : 0)
+                .build());
+        Member sick = cluster.member(1);
+        cluster.await("n1 leads", () -> sick.leads(cluster.id()));
+
+        try (AutoCloseable hanging = hangLog(sick.division(cluster.id()))) {
+            put(cluster.member(2), "during");
+
+            cluster.await("n1 is not ready", () -> !sick.node().group().fullyCaughtUp());
+            assertThat(status(sick).problemDetails()).extracting(Problem::code).contains(Code.DISK_FAILS);
+            assertThat(status(sick).statistic("log_stalled_seconds")).isPositive();
+            for (int healthy : List.of(2, 3)) {
+                assertThat(status(cluster.member(healthy)).statistic("disk_failing"))
+                        .isZero();
+            }
+        }
+
+        cluster.await(
+                "n1 leads again",
+                () -> sick.leads(cluster.id()) && sick.node().group().fullyCaughtUp());
+    }
+
+    @Test
+    @Tag("slow")
+    void connectionsThatAFirewallHasForgottenAreReplaced() throws Exception {
+        List<FaultyProxy> firewall = new ArrayList<>();
+        for (Member member : cluster.members()) {
+            firewall.add(closer.add(new FaultyProxy(member.peer().getAddress(), false)));
+        }
+        List<RaftPeer> peers = cluster.members().stream().map(Member::peer).toList();
+        start(peer -> RaftPeer.newBuilder(peer)
+                .setAddress(firewall.get(peers.indexOf(peer)).address())
+                .build());
+
+        // Only the connections for log entries carry the path.
+        firewall.forEach(port -> port.forget("after-idle-time"));
+        put(cluster.leader(), "after-idle-time");
+        assertThat(firewall.stream().mapToInt(FaultyProxy::touched).sum()).isGreaterThanOrEqualTo(2);
+
+        // Now also those for heartbeats and votes.
+        firewall.forEach(port -> port.forget(""));
+        put(cluster.member(1), "after-restart-of-firewall");
+    }
+}

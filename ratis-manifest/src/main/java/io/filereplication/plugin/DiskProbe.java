@@ -1,0 +1,145 @@
+package io.filereplication.plugin;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
+import io.filereplication.FilePath;
+import io.filereplication.Problem;
+import io.filereplication.Problem.Code;
+import io.filereplication.disk.Disk.Space;
+import io.filereplication.disk.DurableFiles;
+import io.filereplication.log.Reasons;
+import io.filereplication.status.NodeHealth;
+import io.filereplication.status.RaftHealth;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Tests the disks of the storage root and of the Raft directory for {@link NodeHealth}, and notices a root that was exchanged.
+ *
+ * <p>Each of the two directories has a file with the random id of the root. A probe overwrites it in place, which needs no free space, and
+ * fsyncs it. If the ids differ, this process has started with another root than the one that belongs to the Raft directory.
+ *
+ * <p>Thread-safe. The lock of this object is held across I/O.
+ */
+final class DiskProbe {
+    private static final String FILE_NAME = "root-id";
+    private static final int ID_BYTES = 36;
+    /** These errors can hit all members at once, and are no fault of a disk. Only their text, which depends on the locale, names them. */
+    private static final Pattern SHORTAGE = Pattern.compile("No space left|quota exceeded|Too many open files");
+
+    private final Path root;
+    /** The store keeps a file open here, so the directory keeps its inode number on each file system. */
+    private final Path own;
+
+    private final Supplier<RaftServer.@Nullable Division> running;
+    private final NodeHealth health;
+
+    private @Nullable Object ownKey;
+    private @Nullable String id;
+    /** The id in the Raft directory. */
+    private @Nullable String expectedId;
+    /** The Raft directory, while it has another id than the root. */
+    private volatile @Nullable Path toAccept;
+
+    private volatile Space space = new Space(0, 0);
+
+    DiskProbe(Path root, Supplier<RaftServer.@Nullable Division> running, NodeHealth health) {
+        this.root = root;
+        this.own = root.resolve(FilePath.RESERVED_SEGMENT);
+        this.running = running;
+        this.health = health;
+    }
+
+    /** Blocks for as long as a disk hangs. */
+    synchronized void probe() {
+        boolean writes = health.takeWork();
+        Path directory = root;
+        RaftHealth.Problem failure = null;
+        try {
+            health.probing(root);
+            space = new Space(root.toFile().getUsableSpace(), root.toFile().getTotalSpace());
+            if (isRootGone()) {
+                String gone = " has vanished or was exchanged: mount its volume, and restart this node";
+                failure = NodeHealth.diskFails("The storage root " + root + gone, true);
+                return;
+            }
+            id = keep(own, id, UUID.randomUUID().toString(), writes);
+            RaftServer.Division division = running.get();
+            if (division != null && division.getRaftLog().getFlushIndex() >= 0) {
+                directory = division.getRaftStorage().getStorageDir().getRoot().toPath();
+                health.probing(directory);
+                expectedId = keep(directory, expectedId, id, writes);
+                toAccept = id.equals(expectedId) ? null : directory;
+            }
+        } catch (IOException e) {
+            String reason = Reasons.of(e);
+            boolean isFull = directory.toFile().getUsableSpace() == 0
+                    && directory.toFile().getTotalSpace() > 0;
+            if (!isFull && !SHORTAGE.matcher(reason).find()) {
+                failure = NodeHealth.diskFails("The disk of " + directory + " fails: " + reason, false);
+            }
+        } finally {
+            health.probed(failure);
+        }
+    }
+
+    private boolean isRootGone() throws IOException {
+        try {
+            Object key = Files.readAttributes(own, BasicFileAttributes.class).fileKey();
+            ownKey = ownKey == null ? key : ownKey;
+            return !Objects.equals(key, ownKey);
+        } catch (NoSuchFileException e) {
+            return true;
+        }
+    }
+
+    /** Returns the id of {@code directory}, which is {@code initial} if it has none. Without {@code writes}, a {@code known} id needs no I/O. */
+    private static String keep(Path directory, @Nullable String known, String initial, boolean writes)
+            throws IOException {
+        if (known != null && !writes) {
+            return known;
+        }
+        Path path = directory.resolve(FILE_NAME);
+        String kept = known != null ? known : initial;
+        if (known == null && path.toFile().length() >= ID_BYTES) {
+            kept = Files.readString(path, ISO_8859_1).substring(0, ID_BYTES);
+        }
+        Files.writeString(path, kept, ISO_8859_1, StandardOpenOption.CREATE, StandardOpenOption.DSYNC);
+        if (known == null) {
+            DurableFiles.LOCAL.sync(directory);
+        }
+        return kept;
+    }
+
+    /** Makes the present root the one that belongs to the Raft directory. Blocks. */
+    synchronized void acceptRoot() throws IOException {
+        Path raft = toAccept;
+        if (raft != null && id != null) {
+            expectedId = keep(raft, id, id, true);
+            toAccept = null;
+        }
+    }
+
+    /** The space on the disk of the files at the last probe, so that a status request needs no I/O. */
+    Space space() {
+        return space;
+    }
+
+    /** Never blocks. */
+    Optional<Problem> problem() {
+        String sentence = "The storage root " + root + " is not the one that this node had before. If its volume is"
+                + " not mounted, stop the node and mount it. Otherwise accept this root (acceptManifestAsync)";
+        return toAccept == null ? Optional.empty() : Optional.of(Code.ROOT_REPLACED.problem(sentence));
+    }
+}
