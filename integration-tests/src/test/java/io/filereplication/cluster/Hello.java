@@ -2,6 +2,7 @@ package io.filereplication.cluster;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
@@ -37,8 +38,8 @@ public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
         NodeId asked = NodeId.of(peer.getId().toString());
         Credentials credentials = new Credentials(secrets, "", new GroupId(group.getUuid()), self);
         ClientHandshake handshake = new ClientHandshake(credentials, asked, new SecureRandom());
-        try (DataStreamTransport transport =
-                        new DataStreamTransport("test", group, id -> peer, TestCluster.properties(), tls);
+        try (DataStreamTransport transport = new DataStreamTransport(
+                        "test", group, id -> peer, TestCluster.properties(), tls, FetchConfig.defaults());
                 PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), TIMEOUT);
                 PeerTransport.Packet packet = answer.next(TIMEOUT)) {
             if (packet == null) {

@@ -3,7 +3,6 @@ package io.filereplication.manifest;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.workaround.LogSegments;
-import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.channels.Channels;
@@ -15,8 +14,6 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
-import org.apache.ratis.server.raftlog.segmented.LogSegment;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.server.raftlog.segmented.SegmentedRaftLogFormat;
 import org.apache.ratis.server.storage.RaftStorage;
@@ -91,18 +88,11 @@ public final class TornLogEntries {
     /** Returns the position of the first entry that Ratis cannot read; empty if it can read all. */
     private static OptionalLong firstUnreadable(LogSegmentPath segment, SizeInBytes limit) {
         AtomicLong end = new AtomicLong(SegmentedRaftLogFormat.getHeaderLength());
-        File file = segment.getPath().toFile();
         try {
-            LogSegment.readSegmentFile(
-                    file,
-                    segment.getStartEnd(),
-                    limit,
-                    CorruptionPolicy.EXCEPTION,
-                    null,
-                    entry -> end.addAndGet(bytes(entry)));
+            LogSegments.read(segment, limit, entry -> end.addAndGet(bytes(entry)));
             return OptionalLong.empty();
         } catch (IOException e) {
-            LOG.debug("{} has an entry that cannot be read, at byte {}", file, end, e);
+            LOG.debug("{} has an entry that cannot be read, at byte {}", segment.getPath(), end, e);
             return OptionalLong.of(end.get());
         }
     }

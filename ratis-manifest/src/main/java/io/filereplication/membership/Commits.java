@@ -1,12 +1,12 @@
 package io.filereplication.membership;
 
+import io.filereplication.disk.Records;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.LongFunction;
-import java.util.zip.CRC32C;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
@@ -92,9 +92,7 @@ final class Commits {
                 return 0;
             }
             if (entry.hasStateMachineLogEntry()) {
-                CRC32C crc = new CRC32C();
-                crc.update(entry.getStateMachineLogEntry().getLogData().asReadOnlyByteBuffer());
-                return (int) crc.getValue();
+                return Records.crc(entry.getStateMachineLogEntry().getLogData().asReadOnlyByteBuffer());
             }
         }
         return 0;

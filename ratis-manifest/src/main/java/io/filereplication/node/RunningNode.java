@@ -58,13 +58,12 @@ public final class RunningNode implements AutoCloseable {
             boolean mayPass = e.getCause() instanceof UnknownHostException;
             throw new CommandFailure(mayPass ? ExitCode.FAILED : ExitCode.USAGE, String.valueOf(e.getMessage()), e);
         } catch (AccessDeniedException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "This user may not use " + e.getFile()
                             + ": change its owner, or name another place in the settings",
                     e);
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.FAILED, Advice.message(e), e);
+            throw ExitCode.FAILED.because(Advice.message(e), e);
         } finally {
             if (!started) {
                 running.close();
@@ -76,19 +75,17 @@ public final class RunningNode implements AutoCloseable {
         try {
             return file == null ? ClusterSecrets.fromEnvironment() : ClusterSecrets.fromFile(file);
         } catch (NoSuchFileException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "There is no secrets file " + file
                             + ": make one with 'secret generate' and copy it to every member, or name another file with --secrets",
                     e);
         } catch (AccessDeniedException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "This user may not read the secrets file " + file + " (" + NodeKeys.SECRETS
                             + "): run the node as its owner, or change the owner",
                     e);
         } catch (IOException e) {
-            throw new CommandFailure(ExitCode.USAGE, NodeKeys.SECRETS + " is refused: " + e.getMessage(), e);
+            throw ExitCode.USAGE.because(NodeKeys.SECRETS + " is refused: " + e.getMessage(), e);
         }
     }
 
@@ -100,8 +97,7 @@ public final class RunningNode implements AutoCloseable {
         } catch (AccessDeniedException e) {
             throw e;
         } catch (FileSystemException e) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The directory " + directory + " cannot be made"
                             + (e.getReason() == null ? "" : " (" + e.getReason() + ")")
                             + ": make it, or name another place in the settings",
@@ -142,10 +138,8 @@ public final class RunningNode implements AutoCloseable {
         S3Settings s3 = settings.s3();
         if (s3 != null) {
             if (Files.notExists(s3.keys())) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        "There is no file of S3 keys " + s3.keys() + ": make one with 'fr secret generate --s3 "
-                                + s3.keys() + "'");
+                throw ExitCode.USAGE.because("There is no file of S3 keys " + s3.keys()
+                        + ": make one with 'fr secret generate --s3 " + s3.keys() + "'");
             }
             @SuppressWarnings("deprecation") // Deprecated for programs, because the type is no API.
             ObjIntConsumer<String> counter = node.group().metrics()::countS3Request;

@@ -60,16 +60,6 @@ public final class DataStreamTransport implements PeerTransport {
     private final Map<Route, DataStreamConnection> connections = new HashMap<>();
     private boolean closed;
 
-    /** Creates a transport with the default timeouts. */
-    public DataStreamTransport(
-            String name,
-            RaftGroupId group,
-            DataStreamAddresses addresses,
-            RaftProperties properties,
-            @Nullable Parameters parameters) {
-        this(name, group, addresses, properties, parameters, FetchConfig.defaults());
-    }
-
     /**
      * Creates a transport without connections.
      *

@@ -241,7 +241,8 @@ class ServingThreadsTest {
     private AuthenticatedFetcher fetcher(NodeId client) {
         return new AuthenticatedFetcher(
                 ServingNode.credentials(client),
-                new DataStreamTransport("test", GROUP, id -> peer, new RaftProperties(), new Parameters()),
+                new DataStreamTransport(
+                        "test", GROUP, id -> peer, new RaftProperties(), new Parameters(), FetchConfig.defaults()),
                 FetchConfig.defaults(),
                 new BandwidthLimits<>(scheduler),
                 new PeerHealth(scheduler),

@@ -4,10 +4,9 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
-import io.filereplication.cli.read.LsCommand;
 import io.filereplication.cli.session.ControlCommand;
-import io.filereplication.cli.session.NodeOption;
 import io.filereplication.cli.session.Registered;
+import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.sync.Comparison;
@@ -16,7 +15,6 @@ import io.filereplication.cli.sync.Comparison.Step;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupList;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.write.S3Files;
 import java.io.IOException;
@@ -63,7 +61,7 @@ final class BackupSource implements Comparison.Source<FileEntry> {
     void compareWithNode(ControlCommand command, Spool.Sink<Step<FileEntry>> steps) throws CommandFailure, IOException {
         try (BackupList list = backup.entries();
                 Progress progress = command.output.progress(command.streams)) {
-            new Comparison<>(this, steps).run(() -> nextChosen(list, progress), new Pages(command.node));
+            new Comparison<>(this, steps).run(() -> nextChosen(list, progress), new Pages(command));
         }
     }
 
@@ -135,13 +133,13 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         /** A path of one file, or the beginning of several. */
         private record Range(String start, boolean isFile) {}
 
-        private final NodeOption node;
+        private final ControlCommand command;
         private final Deque<Range> ranges = new ArrayDeque<>();
         private final Deque<FileEntry> page = new ArrayDeque<>();
         private @Nullable FilePath after;
 
-        Pages(NodeOption node) {
-            this.node = node;
+        Pages(ControlCommand command) {
+            this.command = command;
             if (paths.named().isEmpty()) {
                 ranges.add(new Range(newStart + backup.prefix(), false));
             } else if (!newStart.isEmpty()) {
@@ -155,8 +153,8 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         public @Nullable Registered next() throws CommandFailure, IOException {
             while (page.isEmpty() && !ranges.isEmpty()) {
                 Range range = ranges.getFirst();
-                try (ControlClient client = node.connect()) {
-                    LsCommand.each(client, range.start(), after, range.isFile() ? 1 : PAGE, page::addAll);
+                try (RegisteredFiles files = command.registeredFiles()) {
+                    files.list(range.start(), after, range.isFile() ? 1 : PAGE, page::addAll);
                 }
                 page.removeIf(entry -> range.isFile() && !entry.path().value().equals(range.start()));
                 after = page.size() == PAGE ? page.getLast().path() : null;

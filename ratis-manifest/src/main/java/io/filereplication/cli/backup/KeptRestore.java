@@ -8,11 +8,10 @@ import io.filereplication.cli.change.Parts;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
-import io.filereplication.cli.read.LsCommand;
+import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.manifest.Change;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.PathOutcome;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
@@ -158,8 +157,8 @@ final class KeptRestore {
             if (RestoredPaths.isDirectory(path) || command.version != null || outdated.contains(Paths.file(path))) {
                 continue;
             }
-            try (ControlClient client = command.node.connect()) {
-                LsCommand.each(client, path, null, 1, page -> {
+            try (RegisteredFiles files = command.registeredFiles()) {
+                files.list(path, null, 1, page -> {
                     if (page.get(0).path().value().equals(path)) {
                         throw registered(
                                 page.get(0), "this node keeps no earlier version, so try another node or a backup");

@@ -22,6 +22,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Lists, checks and prunes the backups in a directory, without a node. Only pruning writes there. Each method returns the exit code. */
@@ -161,21 +162,11 @@ final class StoredBackups {
         if (Backups.named(directory, Backups.State.COMPLETE).isEmpty()) {
             throw none(directory);
         }
-        Pruning.Report report = new Pruning.Report() {
-            @Override
-            public void deleted(Backup backup) {
-                command.report(
-                        json(backup).put("pruned", !isDryRun),
-                        backup.directory() + (isDryRun ? " would be pruned" : " is pruned"));
-            }
-
-            @Override
-            public void notice(String sentence) {
-                streams.notice(sentence);
-            }
-        };
+        Consumer<Backup> report = backup -> command.report(
+                json(backup).put("pruned", !isDryRun),
+                backup.directory() + (isDryRun ? " would be pruned" : " is pruned"));
         try (Progress progress = command.output.progress(streams)) {
-            hasFault = !new Pruning(directory, keep, prefix, checker(progress, 0), report)
+            hasFault = !new Pruning(directory, keep, prefix, checker(progress, 0), report, streams::notice)
                     .run(Instant.now(), written, isDryRun);
         } catch (FileSystemException e) {
             throw ExitCode.FAILED.because(

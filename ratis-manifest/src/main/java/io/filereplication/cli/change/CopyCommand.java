@@ -13,7 +13,6 @@ import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.session.proto.Spooled.CopyStepProto;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.write.S3Files;
 import java.io.IOException;
@@ -152,9 +151,8 @@ public abstract class CopyCommand extends ControlCommand {
 
     /** @param parking gets the moves that park the markers of the source directories */
     private void plan(@Nullable Name target, Parts parts, Parts parking) throws CommandFailure, IOException {
-        try (ControlClient client = node.connect();
+        try (RegisteredFiles files = registeredFiles();
                 Spool<Step> steps = Spool.sorted(Step.CODEC, Comparator.comparing(Step::to))) {
-            RegisteredFiles files = new RegisteredFiles(client, streams);
             files.awaitCurrent();
             boolean hasFiles = target == null || files.hasFilesBelow(target.path());
             boolean isInto = target == null || target.isDirectory() || hasFiles || paths.size() > 2;

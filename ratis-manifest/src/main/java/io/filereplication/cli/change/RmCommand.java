@@ -8,7 +8,6 @@ import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.session.proto.Spooled.NameProto;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.PathOutcome;
 import java.io.IOException;
@@ -134,8 +133,7 @@ public final class RmCommand extends ControlCommand {
 
     /** A directory is an error even with --force, because its files are still there. */
     private void explain(Spool.Cursor<Name> absent) throws CommandFailure, IOException {
-        try (ControlClient client = node.connect()) {
-            RegisteredFiles files = new RegisteredFiles(client, streams);
+        try (RegisteredFiles files = registeredFiles()) {
             for (Name name = absent.next(); name != null; name = absent.next()) {
                 if (files.hasFilesBelow(name.path())) {
                     notRemoved(RegisteredFiles.needsRecursion(name, "rm"));
@@ -156,8 +154,7 @@ public final class RmCommand extends ControlCommand {
     }
 
     private void removeTrees(Spool.Cursor<Name> names, Parts parts) throws CommandFailure, IOException {
-        try (ControlClient client = node.connect()) {
-            RegisteredFiles files = new RegisteredFiles(client, streams);
+        try (RegisteredFiles files = registeredFiles()) {
             files.awaitCurrent();
             if (all) {
                 files.below("", entry -> parts.add(Operation.delete(entry.path())));

@@ -7,7 +7,6 @@ import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
@@ -92,8 +91,8 @@ public final class VerifyCommand extends ControlCommand {
      */
     private boolean guardsPrefix() throws CommandFailure {
         NodeStatus status;
-        try (ControlClient client = node.connect()) {
-            status = new RegisteredFiles(client, streams).status();
+        try (RegisteredFiles files = registeredFiles()) {
+            status = files.status();
         }
         if (status.trash() == null && !status.problems().isEmpty()) {
             throw ExitCode.REFUSED.because("--accept is for all files, not only for '" + prefix

@@ -8,7 +8,6 @@ import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.status.NodeStatus;
@@ -70,14 +69,14 @@ public final class DuCommand extends ControlCommand {
             throw ExitCode.USAGE.because("--depth is " + depth + ": give at least 0");
         }
         Name name = RegisteredFiles.isTop(path) ? null : Name.of(path);
-        try (ControlClient client = node.connect()) {
-            FileEntry file = name == null ? null : new RegisteredFiles(client, streams).file(name);
+        try (RegisteredFiles files = registeredFiles()) {
+            FileEntry file = name == null ? null : files.file(name);
             Sum total = new Sum(file != null ? path : name == null ? "" : name.prefix());
             open.push(total);
             if (file != null) {
                 total.add(file);
             } else {
-                LsCommand.each(client, total.path, null, Long.MAX_VALUE, page -> {
+                files.list(total.path, null, Long.MAX_VALUE, page -> {
                     page.forEach(this::add);
                     streams.requireWritten();
                 });
@@ -85,7 +84,7 @@ public final class DuCommand extends ControlCommand {
             if (name != null && !name.isDirectory() && total.files == 0) {
                 throw RegisteredFiles.notFound(name);
             }
-            trash = name == null ? new RegisteredFiles(client, streams).status().trash() : null;
+            trash = name == null ? files.status().trash() : null;
         }
         open.forEach(this::print);
         if (trash != null && trash.files() > 0 && !output.json && !output.quiet) {

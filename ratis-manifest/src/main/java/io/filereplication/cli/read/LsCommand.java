@@ -6,16 +6,12 @@ import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
-import io.filereplication.cli.session.Spool;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
-import io.filereplication.node.control.proto.ControlProtocol.ListProto;
 import java.io.IOException;
 import java.util.List;
-import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -28,7 +24,6 @@ import picocli.CommandLine.Parameters;
             "To read in pages, give --limit, and for the next page also --after with the last path."
         })
 public final class LsCommand extends ControlCommand {
-    private static final int PAGE = 1_000;
 
     @Parameters(
             arity = "0..1",
@@ -58,36 +53,11 @@ public final class LsCommand extends ControlCommand {
         if (prefix.startsWith("/")) {
             streams.notice("No path begins with '/': leave it out to list the files below " + prefix);
         }
-        try (ControlClient client = node.connect()) {
+        try (RegisteredFiles files = registeredFiles()) {
             FilePath start = after == null ? null : Paths.file(after);
-            each(client, prefix, start, limit == null ? Long.MAX_VALUE : limit, this::print);
+            files.list(prefix, start, limit == null ? Long.MAX_VALUE : limit, this::print);
         }
         return ExitCode.OK.number();
-    }
-
-    /** Passes at most {@code limit} entries of the node's manifest to {@code pages}, in path order. */
-    public static void each(
-            ControlClient client,
-            String prefix,
-            @Nullable FilePath after,
-            long limit,
-            Spool.Sink<List<FileEntry>> pages)
-            throws CommandFailure, IOException {
-        long left = limit;
-        FilePath last = after;
-        while (left > 0) {
-            ListProto.Builder list = ListProto.newBuilder().setPrefix(prefix).setLimit((int) Math.min(PAGE, left));
-            if (last != null) {
-                list.setAfter(ByteString.copyFrom(last.toUtf8()));
-            }
-            List<FileEntry> page = RegisteredFiles.page(client, list);
-            if (page.isEmpty()) {
-                return;
-            }
-            pages.accept(page);
-            left -= page.size();
-            last = page.get(page.size() - 1).path();
-        }
     }
 
     private void print(List<FileEntry> page) throws CommandFailure {

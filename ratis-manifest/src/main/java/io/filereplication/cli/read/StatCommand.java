@@ -9,7 +9,6 @@ import io.filereplication.cli.console.Table;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
@@ -20,7 +19,6 @@ import io.filereplication.status.StatusMessages;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -52,8 +50,7 @@ public final class StatCommand extends ControlCommand {
         FilePath wanted = Paths.file(path);
         FileEntry entry;
         List<MemberProto> members = new ArrayList<>();
-        try (ControlClient client = node.connect()) {
-            RegisteredFiles files = new RegisteredFiles(client, streams);
+        try (RegisteredFiles files = registeredFiles()) {
             entry = files.file(wanted);
             if (entry == null) {
                 throw ExitCode.NOT_FOUND.because(
@@ -62,13 +59,11 @@ public final class StatCommand extends ControlCommand {
                                 : "No file is registered as " + wanted
                                         + " on this node: 'ls' lists the registered files");
             }
-            client.run(
-                    RequestProto.newBuilder()
-                            .setHolders(MembersProto.newBuilder()
-                                    .setPath(ByteString.copyFrom(wanted.toUtf8()))
-                                    .setWaitMillis(timeout.toMillis()))
-                            .build(),
-                    reply -> members.add(reply.getMember()));
+            var holders = MembersProto.newBuilder().setPath(Paths.bytes(path)).setWaitMillis(timeout.toMillis());
+            files.client()
+                    .run(
+                            RequestProto.newBuilder().setHolders(holders).build(),
+                            reply -> members.add(reply.getMember()));
         }
         print(entry, members);
         streams.requireWritten();

@@ -34,6 +34,11 @@ public abstract class ControlCommand implements Callable<Integer> {
         this.streams = streams;
     }
 
+    /** Connects to the node, for look-ups in its manifest. */
+    public final RegisteredFiles registeredFiles() throws CommandFailure {
+        return new RegisteredFiles(node.connect(), streams);
+    }
+
     /** Prints one result: {@code json} for scripts, or {@code sentence} for people. */
     public final void report(Json json, String sentence) {
         streams.result(output.json ? json.toString() : sentence);

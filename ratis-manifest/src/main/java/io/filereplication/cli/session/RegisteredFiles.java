@@ -26,7 +26,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /** Looks up files and directories in a node's manifest. A directory exists while a file is below it. */
-public record RegisteredFiles(ControlClient client, Streams streams) {
+public record RegisteredFiles(ControlClient client, Streams streams) implements AutoCloseable {
+    private static final int PAGE = 1_000;
 
     /**
      * An argument that names a file or a directory.
@@ -104,11 +105,31 @@ public record RegisteredFiles(ControlClient client, Streams streams) {
     }
 
     private @Nullable FileEntry first(ListProto.Builder list) throws CommandFailure {
-        return page(client, list).stream().findFirst().orElse(null);
+        return page(list).stream().findFirst().orElse(null);
+    }
+
+    /** Passes at most {@code limit} entries of the node's manifest to {@code pages}, in path order. */
+    public void list(String prefix, @Nullable FilePath after, long limit, Spool.Sink<List<FileEntry>> pages)
+            throws CommandFailure, IOException {
+        long left = limit;
+        FilePath last = after;
+        while (left > 0) {
+            ListProto.Builder list = ListProto.newBuilder().setPrefix(prefix).setLimit((int) Math.min(PAGE, left));
+            if (last != null) {
+                list.setAfter(ByteString.copyFrom(last.toUtf8()));
+            }
+            List<FileEntry> page = page(list);
+            if (page.isEmpty()) {
+                return;
+            }
+            pages.accept(page);
+            left -= page.size();
+            last = page.get(page.size() - 1).path();
+        }
     }
 
     /** Returns the entries that one request lists. */
-    public static List<FileEntry> page(ControlClient client, ListProto.Builder list) throws CommandFailure {
+    private List<FileEntry> page(ListProto.Builder list) throws CommandFailure {
         List<FileEntry> page = new ArrayList<>();
         client.run(
                 RequestProto.newBuilder().setList(list).build(),
@@ -149,5 +170,10 @@ public record RegisteredFiles(ControlClient client, Streams streams) {
                     }
                 });
         return done.getTotalsOrDefault("files", 0);
+    }
+
+    @Override
+    public void close() {
+        client.close();
     }
 }

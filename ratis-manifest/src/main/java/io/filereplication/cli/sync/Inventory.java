@@ -2,13 +2,11 @@ package io.filereplication.cli.sync;
 
 import io.filereplication.FilePath;
 import io.filereplication.cli.change.Operation;
-import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.InventoryProto;
 import java.io.IOException;
@@ -22,7 +20,7 @@ final class Inventory implements AutoCloseable {
     /** Maximum number of paths that a request can name. */
     static final int MAX_PATHS = 1_000;
 
-    private final ControlClient client;
+    private final RegisteredFiles node;
     private final Spool<Registered> files = Spool.inOrder(Registered.CODEC);
     private final FutureTask<Boolean> receiving;
     private final Thread thread;
@@ -37,16 +35,16 @@ final class Inventory implements AutoCloseable {
         if (paths.isEmpty()) {
             request.setPrefix(prefix);
         }
-        client = command.node.connect();
-        receiving = new FutureTask<>(() -> receive(request.build(), command.streams));
+        node = command.registeredFiles();
+        receiving = new FutureTask<>(() -> receive(request.build()));
         thread = new Thread(receiving, "inventory");
         thread.start();
     }
 
     /** Returns false if the node does not know the request. */
-    private boolean receive(InventoryProto request, Streams streams) throws CommandFailure, IOException {
-        try (client) {
-            new RegisteredFiles(client, streams).inventory(request, files::add);
+    private boolean receive(InventoryProto request) throws CommandFailure, IOException {
+        try (node) {
+            node.inventory(request, files::add);
             return true;
         } catch (CommandFailure e) {
             if (e.code() == ExitCode.USAGE) {
@@ -73,7 +71,7 @@ final class Inventory implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
-        client.close();
+        node.close();
         try (files) {
             thread.join();
         } catch (InterruptedException e) {

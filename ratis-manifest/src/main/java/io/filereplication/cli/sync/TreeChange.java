@@ -21,7 +21,6 @@ import io.filereplication.cli.sync.SourceTree.LocalFile;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.write.S3Files;
 import java.io.IOException;
@@ -310,8 +309,7 @@ final class TreeChange implements AutoCloseable {
     /** Deletes the folders of S3 that the source does not have, and that have no files any more. Returns the exit code. */
     int deleteFolders() throws CommandFailure, IOException {
         try (Parts parts = Parts.inGivenOrder()) {
-            try (ControlClient client = command.node.connect()) {
-                RegisteredFiles files = new RegisteredFiles(client, command.streams);
+            try (RegisteredFiles files = command.registeredFiles()) {
                 for (FileEntry marker : files.folders(tree.prefix())) {
                     String folder = S3Files.folder(marker.path());
                     FilePath path = Paths.file(folder.substring(0, folder.length() - 1));

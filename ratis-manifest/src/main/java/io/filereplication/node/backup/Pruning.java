@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,13 +28,6 @@ import org.jspecify.annotations.Nullable;
  * <p>A backup loses its name before its first file, so an interrupted pruning leaves no incomplete backup. Used once, by one thread.
  */
 public final class Pruning {
-    /** Receives the decisions. */
-    public interface Report {
-        void deleted(Backup backup);
-
-        /** A backup stays beyond the number, or is damaged. */
-        void notice(String sentence);
-    }
 
     /** A backup that lacks files does not replace one that has them all. */
     private record Series(String history, String prefix, boolean hasEveryFile) {
@@ -46,14 +40,22 @@ public final class Pruning {
     private final int keep;
     private final @Nullable String prefix;
     private final BackupCheck check;
-    private final Report report;
+    private final Consumer<Backup> onDeleted;
+    private final Consumer<String> notices;
     private boolean hasFoundDamage;
 
     /**
      * @param keep at least 1
      * @param prefix only the series with exactly this prefix are pruned; null for all
+     * @param notices hears of each backup that stays beyond the number, or is damaged
      */
-    public Pruning(Path backups, int keep, @Nullable String prefix, BackupCheck check, Report report) {
+    public Pruning(
+            Path backups,
+            int keep,
+            @Nullable String prefix,
+            BackupCheck check,
+            Consumer<Backup> onDeleted,
+            Consumer<String> notices) {
         if (keep < 1) {
             throw new IllegalArgumentException("Pruning cannot keep " + keep + " backups");
         }
@@ -61,7 +63,8 @@ public final class Pruning {
         this.keep = keep;
         this.prefix = prefix;
         this.check = check;
-        this.report = report;
+        this.onDeleted = onDeleted;
+        this.notices = notices;
     }
 
     /**
@@ -72,7 +75,7 @@ public final class Pruning {
     @SuppressWarnings("try")
     public boolean run(Instant now, @Nullable Path written, boolean isDryRun) throws IOException, CommandFailure {
         if (isDryRun) {
-            surplus(now, written).forEach(report::deleted);
+            surplus(now, written).forEach(onDeleted);
             return !hasFoundDamage;
         }
         try (DirectoryLock lock = Backups.lock(backups)) {
@@ -83,7 +86,7 @@ public final class Pruning {
                 Path deleting = State.DELETING.of(backup.directory());
                 DurableFiles.LOCAL.move(backup.directory(), deleting);
                 Trees.delete(deleting);
-                report.deleted(backup);
+                onDeleted.accept(backup);
             }
         }
         return !hasFoundDamage;
@@ -102,7 +105,7 @@ public final class Pruning {
                 continue;
             }
             if (backup.isFromFuture(now)) {
-                report.notice(backup.directory()
+                notices.accept(backup.directory()
                         + " stays and does not count, because it is from the future: check the clock");
             } else if (!Files.isSymbolicLink(backup.directory())) {
                 all.computeIfAbsent(Series.of(backup), series -> new ArrayList<>())
@@ -116,12 +119,12 @@ public final class Pruning {
             }
             Backup good = newestGood(series, written);
             if (good == null && series.stream().anyMatch(backup -> backup.files() > 0)) {
-                report.notice(series.size() + " backups stay, because none of them has files and is intact");
+                notices.accept(series.size() + " backups stay, because none of them has files and is intact");
                 continue;
             }
             for (Backup backup : series.subList(0, series.size() - keep)) {
                 if (backup.equals(good)) {
-                    report.notice(backup.directory() + " stays, because the newer backups are empty or damaged");
+                    notices.accept(backup.directory() + " stays, because the newer backups are empty or damaged");
                 } else if (!backup.directory().equals(written) && hasOnlyItsFiles(backup)) {
                     surplus.add(backup);
                 }
@@ -148,7 +151,7 @@ public final class Pruning {
             long faults = check.check(backup, (entry, found) -> {});
             if (faults > 0) {
                 hasFoundDamage = true;
-                report.notice(backup.directory() + " is damaged: 'backup --check' names the files");
+                notices.accept(backup.directory() + " is damaged: 'backup --check' names the files");
             }
             return faults == 0;
         } catch (CommandFailure e) {
@@ -171,7 +174,7 @@ public final class Pruning {
         AtomicLong all = new AtomicLong();
         Trees.walk(backup.directory(), file -> all.incrementAndGet(), directory -> {});
         if (all.get() != own) {
-            report.notice(
+            notices.accept(
                     backup.directory()
                             + " stays, because it contains files that its list does not name: move them away, or delete it yourself");
         }
@@ -184,6 +187,6 @@ public final class Pruning {
 
     private void damaged(Path backup, CommandFailure failure) {
         hasFoundDamage = true;
-        report.notice(failure.getMessage() + ". " + backup.getFileName() + " is not pruned");
+        notices.accept(failure.getMessage() + ". " + backup.getFileName() + " is not pruned");
     }
 }

@@ -40,11 +40,9 @@ record ShortPath(UnixDomainSocketAddress address, @Nullable Path link) implement
             }
         }
         if (bytes(direct) > LINUX_BYTES) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "The path of the control socket " + socket + " has more than " + MACOS_BYTES
-                            + " bytes, and no link in " + temporary + " can shorten it: run the command in the socket's"
-                            + " directory, name a writable directory with TMPDIR, or choose a shorter --socket");
+            throw ExitCode.USAGE.because("The path of the control socket " + socket + " has more than " + MACOS_BYTES
+                    + " bytes, and no link in " + temporary + " can shorten it: run the command in the socket's"
+                    + " directory, name a writable directory with TMPDIR, or choose a shorter --socket");
         }
         return new ShortPath(UnixDomainSocketAddress.of(direct), null);
     }

@@ -90,16 +90,8 @@ class BackupTest {
     }
 
     private boolean prune(int keep, @Nullable Path written) throws Exception {
-        Pruning.Report report = new Pruning.Report() {
-            @Override
-            public void deleted(Backup backup) {}
-
-            @Override
-            public void notice(String sentence) {
-                notices.add(sentence);
-            }
-        };
-        return new Pruning(backups, keep, null, new BackupCheck(bytes -> {}), report).run(now, written, false);
+        return new Pruning(backups, keep, null, new BackupCheck(bytes -> {}), backup -> {}, notices::add)
+                .run(now, written, false);
     }
 
     private List<Backup> left() throws Exception {
