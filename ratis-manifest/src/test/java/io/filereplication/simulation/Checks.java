@@ -277,12 +277,19 @@ final class Checks {
         boolean wanted = now.stream().anyMatch(version -> {
             FileEntry entry = of.manifest.get(path);
             boolean held = (entry != null && entry.contentLsn().equals(version)) || isAwaited(life, path, version);
-            held |= isGivenUp(node, switching) && of.left.containsKey(new FileVersion(path, version));
+            held |= isGivenUp(node, switching)
+                    && (of.left.containsKey(new FileVersion(path, version)) || endsInItsLogEntry(path, version));
             return held || of.left.getOrDefault(new FileVersion(path, version), -1L) >= switching.since();
         });
         if (!wanted) {
             violated(node, path + " was published as " + now + ", which the manifest did not hold: it came back");
         }
+    }
+
+    /** The checks see a manifest only between two log entries, and so miss such a version. */
+    private boolean endsInItsLogEntry(FilePath path, Lsn version) {
+        FileEntry after = world.log().stateAt(version.index()).entries().get(path);
+        return after == null || after.contentLsn().isAfter(version);
     }
 
     /** True if changes may have been forgotten since the present switch began. The switch continues. */

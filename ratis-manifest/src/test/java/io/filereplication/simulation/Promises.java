@@ -79,6 +79,8 @@ final class Promises {
         private final long step;
         private long endNanos = Long.MAX_VALUE;
         private List<NodeId> complete = List.of();
+        /** The members that found nothing to destroy. They report success even if a failing disk keeps their old journal. */
+        private List<NodeId> idle = List.of();
 
         private Emptying(String path, int position, long step) {
             this.step = step;
@@ -267,6 +269,10 @@ final class Promises {
                 .filter(EmptiedTrash::isComplete)
                 .map(EmptiedTrash::member)
                 .toList();
+        emptying.idle = results.stream()
+                .filter(result -> result.files() == 0)
+                .map(EmptiedTrash::member)
+                .toList();
         emptying.endNanos = emptying.complete.size() == world.nodes().size() ? kernel.now() : Long.MAX_VALUE;
     }
 
@@ -426,6 +432,9 @@ final class Promises {
                     .anyMatch(entry -> entry != null && entry.hasContentOf(version));
             if (emptying.complete.contains(life.id()) && emptying.covers(version.path()) && !wasRegisteredSince) {
                 boolean wasPut = endedAt.getOrDefault(nameOf(version), -1L) > emptying.step;
+                if (wasPut && emptying.idle.contains(life.id()) && life.node().storageFaults() > 0) {
+                    continue;
+                }
                 violated(
                         life,
                         version + " is in the trash again after it was emptied"
