@@ -35,6 +35,9 @@ final class Promises {
     /** A change expires at most four times if each attempt takes up to 20 s. */
     private static final int MAX_EXPIRIES = 5;
 
+    /** An interrupted caller may leave a change that has been sent to the log. Its bytes are no garbage for this long. */
+    private static final long OPEN_OUTCOME_NANOS = 5_000_000_000L;
+
     private final World world;
     private final Kernel kernel;
     private final ReplicatedLog log;
@@ -56,6 +59,8 @@ final class Promises {
     private final Map<String, Long> rejectedAt = new HashMap<>();
 
     private final Map<String, Long> endedAt = new HashMap<>();
+    /** The last time at which a put has ended without an outcome, by that name. */
+    private final Map<String, Long> leftOpenNanos = new HashMap<>();
     /** The step at which a put or a fetch has brought a file into {@code kept/}, by the node and the name. */
     private final Map<String, Long> keptAt = new HashMap<>();
     /** The first step at which a node had a file in {@code kept/} while its disk was full, by the node and the name. */
@@ -101,6 +106,7 @@ final class Promises {
         private final long round;
         private final List<Asked> files = new ArrayList<>();
         private int copies;
+        private boolean hasOutcome;
 
         private Request(Life life, World world) {
             this.life = life;
@@ -202,11 +208,18 @@ final class Promises {
         running.remove(request);
         request.files.stream()
                 .filter(file -> file.sha256() != null)
-                .forEach(file -> endedAt.put(file.keptName(), kernel.steps()));
+                .map(Asked::keptName)
+                .forEach(name -> {
+                    endedAt.put(name, kernel.steps());
+                    if (!request.hasOutcome) {
+                        leftOpenNanos.put(name, kernel.now());
+                    }
+                });
     }
 
     /** The call has returned {@code entries}. */
     void acknowledged(Request request, List<FileEntry> entries) {
+        request.hasOutcome = true;
         if (request.life.process().hasEnded()) {
             return;
         }
@@ -249,6 +262,7 @@ final class Promises {
 
     /** The call was told that it had no effect. Only attributes that no other call has can show an effect. */
     void rejected(Request request) {
+        request.hasOutcome = true;
         request.files.stream()
                 .filter(file -> file.isSupplied() && file.attributes().asMap().containsKey(Callers.CALL))
                 .forEach(file -> rejected.add(file.attributes()));
@@ -318,7 +332,8 @@ final class Promises {
                         && !mayBeSpared(life, name)
                         && !wasRegisteredSince(name, kept)
                         && !isBeingPut(name)
-                        && !waitsForTrash(life, name)) {
+                        && !waitsForTrash(life, name)
+                        && life.node().disk().isLastName(".filereplication/kept/" + name)) {
                     violated(life, "the trash gave way while the bytes of a failed put stayed: " + name);
                 }
             }
@@ -345,9 +360,11 @@ final class Promises {
     }
 
     private boolean isBeingPut(String name) {
-        return running.stream()
-                .flatMap(request -> request.files.stream())
-                .anyMatch(file -> file.sha256() == null || file.keptName().equals(name));
+        return leftOpenNanos.getOrDefault(name, Long.MIN_VALUE) > kernel.now() - OPEN_OUTCOME_NANOS
+                || running.stream()
+                        .flatMap(request -> request.files.stream())
+                        .anyMatch(
+                                file -> file.sha256() == null || file.keptName().equals(name));
     }
 
     private boolean wasRegisteredSince(String name, long step) {
