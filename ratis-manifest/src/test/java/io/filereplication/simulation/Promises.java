@@ -66,6 +66,9 @@ final class Promises {
     /** The first step at which a node had a file in {@code kept/} while its disk was full, by the node and the name. */
     private final Map<String, Long> keptWhenFullAt = new HashMap<>();
 
+    /** The step at which a task has last looked for garbage. Bytes that arrive while it then waits for the round are too late for it. */
+    private final Map<Task, Long> searchedAt = new HashMap<>();
+
     private final Map<Life, Long> earlyFiles = new HashMap<>();
     /** Up to this step, a trash or a disk was too small, or a journal was lost. */
     private long excusedUntil = -1;
@@ -329,6 +332,7 @@ final class Promises {
             for (String name : life.node().disk().ownNames("kept")) {
                 long kept = keptAt.getOrDefault(life.id() + name, Long.MAX_VALUE);
                 if (rejectedAt.getOrDefault(name, -1L) > kept
+                        && kept < searchedAt.getOrDefault(kernel.current(), Long.MAX_VALUE)
                         && !mayBeSpared(life, name)
                         && !wasRegisteredSince(name, kept)
                         && !isBeingPut(name)
@@ -337,6 +341,14 @@ final class Promises {
                     violated(life, "the trash gave way while the bytes of a failed put stayed: " + name);
                 }
             }
+        }
+    }
+
+    /** The collector looks for garbage, perhaps before any write has failed. */
+    void searchesGarbage(SimulatedNode node) {
+        searchedAt.put(kernel.current(), kernel.steps());
+        if (node.foreignBytes() > 0) {
+            diskIsFull(node);
         }
     }
 

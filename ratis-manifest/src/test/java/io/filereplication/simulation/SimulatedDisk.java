@@ -173,8 +173,8 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public List<String> list(String directory) throws StorageException {
-        if (node.foreignBytes() > 0 && PARTIAL.equals(directory + "/")) {
-            node.world().promises().diskIsFull(node); // the collector looks for garbage before any write has failed
+        if (PARTIAL.equals(directory + "/")) {
+            node.world().promises().searchesGarbage(node);
         }
         return read("list", directory, () -> disk.list(directory));
     }
