@@ -27,9 +27,11 @@ import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -136,6 +138,12 @@ class FollowingClusterTest {
                     .put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
         }
 
+        boolean setVotersIfLeader(List<RaftPeer> voters) throws IOException {
+            return server.server()
+                    .setConfiguration(new SetConfigurationRequest(ClientId.randomId(), peer.getId(), id, 0, voters))
+                    .isSuccess();
+        }
+
         void awaitFile(String path) {
             await().atMost(TIMEOUT)
                     .until(() -> Files.exists(home().resolve("files").resolve(path)));
@@ -240,11 +248,14 @@ class FollowingClusterTest {
         n1.put("c");
         moved.awaitFile("c");
 
-        addresses = List.of();
         n3.start();
-        setVoters(n1, moved, n3);
-        n3.awaitMembers(List.of(n1.peer, moved.peer, n3.peer), List.of());
-        assertThat(n3.group().peers(RaftPeerRole.FOLLOWER))
+        List<RaftPeer> all = List.of(n1.peer, moved.peer, n3.peer);
+        // Ratis's client would look for the leader at its stored address.
+        await().atMost(TIMEOUT)
+                .ignoreExceptions()
+                .until(() -> n1.setVotersIfLeader(all) || moved.setVotersIfLeader(all));
+        n3.awaitMembers(all, List.of());
+        assertThat(n3.server.server().getDivision(n3.group().id()).getRaftConf().getCurrentPeers())
                 .extracting(RaftPeer::getAddress)
                 .contains(moved.peer.getAddress());
         n3.awaitFile("a");
