@@ -67,6 +67,12 @@
       <type>test-jar</type>
       <scope>test</scope>
     </dependency>
+    <!-- Changes the members of the application in the campaign. -->
+    <dependency>
+      <groupId>org.apache.ratis</groupId>
+      <artifactId>ratis-shell</artifactId>
+      <scope>test</scope>
+    </dependency>
     <!-- A client of the S3 endpoint. -->
     <dependency>
       <groupId>software.amazon.awssdk</groupId>

@@ -7,6 +7,7 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.cluster.Fr;
 import io.filereplication.cluster.S3Connection;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.FileReplicationNode;

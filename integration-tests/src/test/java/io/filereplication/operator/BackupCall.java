@@ -8,6 +8,7 @@ import java.lang.reflect.Proxy;
 import java.net.MalformedURLException;
 import java.net.URL;
 import java.net.URLClassLoader;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
@@ -19,12 +20,13 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
  * contain the packages of the stand-alone node.
  */
 final class BackupCall {
+    private static final String NAME = "2027-01-01T00-00-00Z";
     private static final ClassLoader NODE_CLASSES = nodeClasses();
 
     private BackupCall() {}
 
     /** The node has rejected the backup. */
-    static final class Rejected extends Exception {
+    private static final class Rejected extends Exception {
         Rejected(Throwable failure) {
             super(failure.getMessage(), failure);
         }
@@ -47,8 +49,25 @@ final class BackupCall {
         return NODE_CLASSES.loadClass("io.filereplication.node." + name);
     }
 
+    /** Makes a backup of a running machine, and writes it into the ledger. Returns the result, for people. */
+    static String backUp(Machine machine, Ledger ledger, boolean isLocal) throws IOException {
+        Path backup = machine.scratch().resolve("backups").resolve(NAME);
+        // The path of a socket has at most about 100 bytes.
+        Path socket = Files.createTempDirectory("campaign").resolve("socket");
+        try {
+            long index = run(machine.node(), machine.storageRoot(), socket, backup, isLocal, Views.WAIT);
+            machine.process().workload().views().add(ledger, "backup", index, backup);
+            return "index " + index;
+        } catch (Rejected e) {
+            return e.getMessage();
+        } finally {
+            DiskImage.delete(backup.getParent());
+            DiskImage.delete(socket.getParent());
+        }
+    }
+
     /** Writes the backup {@code target}, and returns its log index. */
-    static long run(
+    private static long run(
             FileReplicationNode node, Path storageRoot, Path socket, Path target, boolean isLocal, Duration wait)
             throws IOException, Rejected {
         try {

@@ -6,7 +6,6 @@ import io.filereplication.operator.Ledger.Commit;
 import io.filereplication.operator.Ledger.Condition;
 import io.filereplication.operator.Ledger.ObjectWrite;
 import io.filereplication.operator.Ledger.Sample;
-import io.filereplication.operator.Machine.Entry;
 import io.filereplication.operator.Step.Action;
 import io.filereplication.operator.Workload.Pace;
 import java.io.IOException;
@@ -24,6 +23,7 @@ import java.util.Random;
 import java.util.SplittableRandom;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BinaryOperator;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -38,6 +38,8 @@ final class Campaign {
     private final long seed;
     private final Settings settings;
     private final Random random;
+    private final AtomicReference<Ledger> ledgerOfRound = new AtomicReference<>(new Ledger());
+    private final Workload.Shared clients;
     private final List<String> diary = new ArrayList<>();
     private final long beginNanos = System.nanoTime();
     private int steps;
@@ -47,12 +49,26 @@ final class Campaign {
     private int views;
     private int strictRounds;
 
+    enum Shape {
+        /** See {@link Machines}. */
+        NODES(1),
+        /** See {@link Servers}. Each new JVM first interprets its code, so a call costs much more processor time. */
+        EMBEDDED(8);
+
+        private final int slowdown;
+
+        Shape(int slowdown) {
+            this.slowdown = slowdown;
+        }
+    }
+
     /** @param bound the group must work again within this time after the faults of a round */
-    record Settings(int rounds, Duration electionTimeout, Duration bound) {}
+    record Settings(Shape shape, int rounds, Duration electionTimeout, Duration bound) {}
 
     Campaign(long seed, Settings settings) {
         this.seed = seed;
         this.settings = settings;
+        this.clients = new Workload.Shared(ledgerOfRound::get, settings.shape().slowdown);
         // The first numbers of Random are alike for neighbouring seeds.
         this.random = new Random(new SplittableRandom(seed).nextLong());
     }
@@ -61,12 +77,12 @@ final class Campaign {
     String run(Path directory) throws IOException, InterruptedException {
         DiskImage.delete(directory);
         Files.createDirectories(directory);
-        try (Machines cluster = new Machines(directory, settings.electionTimeout(), seed)) {
+        try (Cluster cluster = open(directory)) {
             try {
-                int size = bootstrap(cluster);
+                cluster.bootstrap(random, settings.bound());
                 for (int round = 1; round <= settings.rounds(); round++) {
                     note("round " + round);
-                    round(cluster, size);
+                    round(cluster, round);
                 }
             } catch (Violation | RuntimeException | IOException e) {
                 String report = report(cluster, e);
@@ -82,27 +98,21 @@ final class Campaign {
                 + settings.rounds() + " rounds with all checks, " + millis() / 1000 + " s";
     }
 
-    private int bootstrap(Machines cluster) throws IOException, InterruptedException {
-        int size = List.of(3, 3, 3, 4, 5, 5).get(random.nextInt(6));
-        int filtered = random.nextInt(3) == 0 ? 0 : (size - 1) / 2;
-        Entry entry = random.nextInt(3) == 0 ? Entry.LISTED_AND_JOINING : Entry.LISTED;
-        for (Machine machine : cluster.spares().subList(0, size)) {
-            machine.install(entry, machine.number <= filtered);
-        }
-        note("bootstrap of " + cluster + " with " + size + " voters, " + filtered + " of them filtered, " + entry);
-        new Repair(cluster, new Promise(size), size, this::note).run(settings.bound());
-        return size;
+    private Cluster open(Path directory) throws IOException {
+        return switch (settings.shape()) {
+            case NODES -> new Machines(directory, settings.electionTimeout(), seed, clients, this::note);
+            case EMBEDDED -> new Servers(directory, settings, seed, clients, this::note);
+        };
     }
 
-    private void round(Machines cluster, int size) throws IOException, InterruptedException {
-        cluster.beginLedger();
-        Sample first = currentSample(cluster.running().get(0));
-        List<String> members = cluster.running().stream().map(Machine::id).toList();
-        Promise promise = new Promise(members.size());
-        Operator operator = new Operator(cluster, promise, new BootstrapCheck(first.history()), members);
+    private void round(Cluster cluster, int round) throws IOException, InterruptedException {
+        ledgerOfRound.set(new Ledger());
+        Sample first = currentSample(cluster.processes().get(0));
+        Promise promise = new Promise(cluster.processes().size());
+        Cluster.Round operator = cluster.begin(promise, first.history());
         Optional<ObjectWrite> won = raceToCreate(cluster);
         List<Race> disturbed = new ArrayList<>();
-        for (Step step : Plan.round(random)) {
+        for (Step step : cluster.plan(round, random)) {
             if (disturbed.isEmpty() && (step.action() == Action.KILL || step.action() == Action.PARTITION)) {
                 won.ifPresent(put -> disturbed.add(raceToReplace(cluster, put)));
             }
@@ -111,13 +121,11 @@ final class Campaign {
             if (!result.isEmpty()) {
                 note("    " + result);
             }
-            requireNoViolations(cluster.ledger());
+            requireNoViolations(ledgerOfRound.get());
         }
         note("the faults end; " + promise);
-        cluster.clients.pace = Pace.PAUSED;
-        cluster.network.mend();
-        operator.finish(settings.bound());
-        new Repair(cluster, promise, size, this::note).run(settings.bound());
+        clients.pace = Pace.PAUSED;
+        operator.repair(settings.bound());
         for (Race race : disturbed) {
             note("a disturbed race has the outcomes " + outcomes(race.calls()));
         }
@@ -127,8 +135,8 @@ final class Campaign {
         }
     }
 
-    private Optional<ObjectWrite> raceToCreate(Machines cluster) throws InterruptedException {
-        Workload workload = cluster.running().get(0).process().workload();
+    private Optional<ObjectWrite> raceToCreate(Cluster cluster) throws InterruptedException {
+        Workload workload = cluster.processes().get(0).workload();
         if (!Polling.until(settings.bound(), () -> {
             var put = workload.put(S3Client.KEEP);
             return Repair.succeeds(put) && put.join() == Ledger.Outcome.DONE;
@@ -136,11 +144,11 @@ final class Campaign {
             throw new Violation("The first object of the bucket cannot be put");
         }
         FilePath path = workload.newPath(S3Client.BUCKET + "/race/");
-        return decide(new Race(cluster.running(), path, Condition.ABSENT));
+        return decide(new Race(cluster.processes(), path, Condition.ABSENT));
     }
 
-    private static Race raceToReplace(Machines cluster, ObjectWrite won) {
-        return new Race(cluster.running(), won.path(), new Condition(won.content()));
+    private static Race raceToReplace(Cluster cluster, ObjectWrite won) {
+        return new Race(cluster.processes(), won.path(), new Condition(won.content()));
     }
 
     private Optional<ObjectWrite> decide(Race race) throws InterruptedException {
@@ -155,19 +163,18 @@ final class Campaign {
         return calls.stream().collect(Collectors.groupingBy(Call::outcome, Collectors.counting()));
     }
 
-    private Sample currentSample(Machine machine) throws InterruptedException {
-        if (!Polling.until(
-                settings.bound(), () -> Repair.succeeds(machine.node().files().awaitCurrent()))) {
-            throw new Violation(machine + " does not follow the log");
+    private Sample currentSample(NodeProcess node) throws InterruptedException {
+        if (!Polling.until(settings.bound(), node::isCurrent)) {
+            throw new Violation(node + " does not follow the log");
         }
-        return machine.process().lastSample().orElseThrow();
+        return node.lastSample().orElseThrow();
     }
 
-    private void check(Machines cluster, Promise promise, Sample first) throws InterruptedException {
-        Ledger ledger = cluster.ledger();
+    private void check(Cluster cluster, Promise promise, Sample first) throws InterruptedException {
+        Ledger ledger = ledgerOfRound.get();
         // Calls and samples first: every commit that they rely on is in the ledger before them.
         List<Call> ended = List.copyOf(ledger.calls);
-        Sample last = currentSample(cluster.running().get(0));
+        Sample last = currentSample(cluster.processes().get(0));
         List<Sample> samples = List.copyOf(ledger.samples);
         List<Ledger.View> made = List.copyOf(ledger.views);
         requireNoViolations(ledger);
@@ -190,14 +197,9 @@ final class Campaign {
                     .count();
             views += made.size();
         }
-        if (promise.keepsLog()) {
-            return;
-        }
-        if (!promise.hadAlarm()) {
+        if (!promise.keepsLog() && !promise.hadAlarm()) {
             requireNoSilentLoss(cluster, promise, ManifestCheck.lost(ended, last.files()));
         }
-        // The images may belong to a history or a branch of the log that was given up.
-        cluster.installed().forEach(Machine::forgetImages);
     }
 
     /** The manifest with which each history enters the round. */
@@ -214,11 +216,9 @@ final class Campaign {
     }
 
     /** Only a witness can notice a loss: a member that acknowledged the change, and still has its disk. */
-    private static void requireNoSilentLoss(Machines cluster, Promise promise, List<Call> lost) {
+    private static void requireNoSilentLoss(Cluster cluster, Promise promise, List<Call> lost) {
         for (Call call : lost) {
-            if (cluster.withId(call.node())
-                    .filter(witness -> !promise.isDamaged(witness.number))
-                    .isPresent()) {
+            if (cluster.hasItsDisk(call.node(), promise)) {
                 throw new Violation("An acknowledged put is lost, and no status said so: " + call);
             }
         }
@@ -251,9 +251,9 @@ final class Campaign {
         return text.toString();
     }
 
-    private String report(Machines cluster, Throwable failure) {
+    private String report(Cluster cluster, Throwable failure) {
         return "Seed " + seed + " failed after " + steps + " steps: " + failure + "\n\n"
-                + cluster.installed().stream().map(Machine::describe).collect(Collectors.joining("\n")) + "\n\n"
+                + String.join("\n", cluster.describe()) + "\n\n"
                 + String.join("\n", diary) + "\n\n";
     }
 }

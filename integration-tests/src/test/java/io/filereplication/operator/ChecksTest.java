@@ -20,8 +20,13 @@ import io.filereplication.operator.Ledger.Outcome;
 import io.filereplication.operator.Ledger.Read;
 import io.filereplication.operator.Ledger.Sample;
 import io.filereplication.operator.Ledger.View;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.EOFException;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -256,6 +261,24 @@ class ChecksTest {
         assertThat(Plan.round(new Random(7)))
                 .isEqualTo(Plan.round(new Random(7)))
                 .isNotEqualTo(Plan.round(new Random(8)));
+    }
+
+    @Test
+    void aKilledProcessLeavesItsCompleteMessagesUnchanged() throws IOException {
+        List<Object> sent = List.of(
+                commit(ONE), new Sample("n1", HISTORY, 10, Map.of(PATH, ONE)), Optional.of(TWO), Optional.empty());
+        ByteArrayOutputStream bytes = new ByteArrayOutputStream();
+        Pipe pipe = new Pipe(bytes);
+        for (Object message : sent) {
+            pipe.send(message);
+        }
+        pipe.send(commit(TWO));
+        List<Object> received = new ArrayList<>();
+
+        Exception end = Pipe.receive(new ByteArrayInputStream(bytes.toByteArray(), 0, bytes.size() - 1), received::add);
+
+        assertThat(received).isEqualTo(sent);
+        assertThat(end).isInstanceOf(EOFException.class);
     }
 
     private void check(Call... calls) {

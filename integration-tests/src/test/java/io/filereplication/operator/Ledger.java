@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.Sha256;
+import java.io.Serializable;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -29,11 +30,15 @@ final class Ledger {
         return clock.incrementAndGet();
     }
 
+    /** A report of a {@link ManifestRecorder}. */
+    sealed interface Observation extends Serializable {}
+
     /** A change that a node applied. */
-    record Commit(String node, UUID history, Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {}
+    record Commit(String node, UUID history, Lsn at, List<FileEntry> puts, List<FileEntry> deletes)
+            implements Observation {}
 
     /** The manifest of a node after a log entry. */
-    record Sample(String node, UUID history, long index, Map<FilePath, FileEntry> files) {}
+    record Sample(String node, UUID history, long index, Map<FilePath, FileEntry> files) implements Observation {}
 
     /** The files in a view or a backup, with the digests of their bytes. It must have the files of the manifest that are {@code wanted}. */
     record View(String name, UUID history, long index, Map<FilePath, Sha256> files, Predicate<FileEntry> wanted) {}

@@ -20,8 +20,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.TreeMap;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
@@ -33,12 +34,12 @@ import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * A {@link TestCluster} of six machines, and the network between them. Only the operator's thread uses it.
+ * The shape with stand-alone nodes in this JVM: a {@link TestCluster} of six machines, and the network between them.
  *
  * <p>Each node is started with its own links as the addresses of the others. It reaches a member that is newer than its list over the link
  * that the group's configuration names, so a fault of one link can hit more than two nodes.
  */
-final class Machines implements AutoCloseable {
+final class Machines implements Cluster {
     static final int MIN_VOTERS = 3;
     static final int MAX_VOTERS = 5;
     /** Log entries between two snapshots. */
@@ -48,9 +49,9 @@ final class Machines implements AutoCloseable {
 
     final Network network = new Network();
     final Duration electionTimeout;
-    private final AtomicReference<Ledger> ledger = new AtomicReference<>(new Ledger());
-    final Workload.Shared clients = new Workload.Shared(ledger::get);
+    final Workload.Shared clients;
 
+    private final Consumer<String> diary;
     private final TestCluster cluster;
     private final Random seeds;
     private final Path s3Keys;
@@ -59,8 +60,13 @@ final class Machines implements AutoCloseable {
     private final List<Map<String, Integer>> lists = new ArrayList<>();
 
     private final Map<Machine, Map<String, Integer>> listOf = new HashMap<>();
+    /** The number of voters that each repair restores. */
+    private int size;
 
-    Machines(Path directory, Duration electionTimeout, long seed) throws IOException {
+    Machines(Path directory, Duration electionTimeout, long seed, Workload.Shared clients, Consumer<String> diary)
+            throws IOException {
+        this.clients = clients;
+        this.diary = diary;
         this.electionTimeout = electionTimeout;
         this.seeds = new Random(seed);
         this.s3Keys = S3Connection.writeKeys(directory.resolve("s3-keys"));
@@ -73,12 +79,58 @@ final class Machines implements AutoCloseable {
         }
     }
 
-    Ledger ledger() {
-        return ledger.get();
+    @Override
+    public void bootstrap(Random random, Duration bound) throws IOException, InterruptedException {
+        size = List.of(3, 3, 3, 4, 5, 5).get(random.nextInt(6));
+        int filtered = random.nextInt(3) == 0 ? 0 : (size - 1) / 2;
+        Entry entry = random.nextInt(3) == 0 ? Entry.LISTED_AND_JOINING : Entry.LISTED;
+        for (Machine machine : spares().subList(0, size)) {
+            machine.install(entry, machine.number <= filtered);
+        }
+        diary.accept("bootstrap of " + cluster.id() + " with " + size + " voters, " + filtered + " of them filtered, "
+                + entry);
+        repair(new Promise(size), bound);
     }
 
-    void beginLedger() {
-        ledger.set(new Ledger());
+    void repair(Promise promise, Duration bound) throws IOException, InterruptedException {
+        new Repair(this, promise, size, diary).run(bound);
+        if (!promise.keepsLog()) {
+            // The images may belong to a history or a branch of the log that was given up.
+            installed().forEach(Machine::forgetImages);
+        }
+    }
+
+    @Override
+    public List<NodeProcess> processes() {
+        return running().stream().<NodeProcess>map(Machine::process).toList();
+    }
+
+    @Override
+    public List<Step> plan(int round, Random random) {
+        return Plan.round(random);
+    }
+
+    @Override
+    public Round begin(Promise promise, UUID history) {
+        return new Operator(
+                this,
+                promise,
+                new BootstrapCheck(history),
+                running().stream().map(Machine::id).toList());
+    }
+
+    @Override
+    public boolean hasItsDisk(String id, Promise promise) {
+        return withId(id).filter(machine -> !promise.isDamaged(machine.number)).isPresent();
+    }
+
+    @Override
+    public List<String> describe() {
+        return installed().stream().map(Machine::describe).toList();
+    }
+
+    Ledger ledger() {
+        return clients.ledger.get();
     }
 
     List<Machine> spares() {
@@ -135,10 +187,7 @@ final class Machines implements AutoCloseable {
         }
         listOf.put(machine, list);
         try {
-            FileReplicationNode node = builder(machine, list).build();
-            Workload workload =
-                    new Workload(machine.id(), node.files(), new Views(machine, node), clients, seeds.nextLong());
-            machine.started(new NodeProcess(machine.id(), node, ledger::get, workload, s3Keys));
+            machine.started(new LocalNode(machine, builder(machine, list).build(), clients, s3Keys, seeds.nextLong()));
         } catch (IOException e) {
             machine.failedToStart(String.valueOf(e.getMessage()));
         }
@@ -231,10 +280,5 @@ final class Machines implements AutoCloseable {
         try (network) {
             cluster.close();
         }
-    }
-
-    @Override
-    public String toString() {
-        return cluster.id().toString();
     }
 }

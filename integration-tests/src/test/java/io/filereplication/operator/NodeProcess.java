@@ -1,119 +1,97 @@
 package io.filereplication.operator;
 
 import io.filereplication.FileEntry;
-import io.filereplication.FilePath;
-import io.filereplication.Lsn;
-import io.filereplication.ManifestListener;
-import io.filereplication.NodeId;
-import io.filereplication.manifest.Manifest;
 import io.filereplication.operator.Ledger.Commit;
+import io.filereplication.operator.Ledger.Observation;
 import io.filereplication.operator.Ledger.Sample;
-import io.filereplication.plugin.FileReplicationNode;
-import io.filereplication.s3.S3Endpoint;
+import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
+import java.io.Serializable;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.function.Supplier;
-import java.util.stream.Collectors;
-import org.apache.ratis.server.raftlog.RaftLog;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
 
-/** One run of a node, with its S3 endpoint and its clients. Writes the node's changes and manifests into the ledger, on the thread that applies the log. */
-final class NodeProcess implements ManifestListener {
-    private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(30);
+/**
+ * One run of a node, with its clients. The clients and the ledger are always in the campaign's JVM. The node may be in another one, so all
+ * calls to it are {@link Task}s. Thread-safe.
+ */
+abstract class NodeProcess {
+    final Workload.Shared shared;
 
     private final String id;
-    private final FileReplicationNode node;
-    private final Manifest manifest;
-    private final Supplier<Ledger> ledger;
-    private final Workload workload;
-    private final S3Endpoint endpoint;
-    private final S3Client s3;
+    private volatile Workload workload;
+    private volatile S3Client s3;
     private volatile Optional<Sample> lastSample = Optional.empty();
 
-    /** Starts {@code node}. */
-    NodeProcess(String id, FileReplicationNode node, Supplier<Ledger> ledger, Workload workload, Path s3Keys)
-            throws IOException {
+    /** Code that runs in the node's process. It may capture and return only the values that a {@link Pipe} can send. */
+    interface Task<T> extends Serializable {
+        CompletableFuture<T> start(ReplicatedGroup group) throws Exception;
+    }
+
+    /** Like a {@link Task}, but it may block. */
+    interface Query<T> extends Serializable {
+        T of(ReplicatedGroup group) throws Exception;
+    }
+
+    NodeProcess(String id, Workload.Shared shared) {
         this.id = id;
-        this.node = node;
-        this.manifest = node.group().manifest();
-        this.ledger = ledger;
-        this.workload = workload;
-        manifest.addListener(this);
-        manifest.watchSession(NodeId.of(id), () -> sample(manifest.appliedIndex()));
-        node.start();
-        InetSocketAddress anyPort = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
-        endpoint = S3Endpoint.newBuilder(node.files(), anyPort, s3Keys).start();
-        s3 = workload.start(endpoint.address().getPort());
+        this.shared = shared;
     }
 
-    FileReplicationNode node() {
-        return node;
+    /** The future fails if the task throws, or if the process ends first. Its callbacks must not block. */
+    abstract <T> CompletableFuture<T> call(Task<T> task);
+
+    /** The history of the node's manifest, or null. */
+    abstract UUID history();
+
+    final <T> T get(Query<T> query) {
+        return call(group -> CompletableFuture.completedFuture(query.of(group))).join();
     }
 
-    S3Client s3() {
+    /** Returns true if the node applies everything that is committed now within a few seconds. */
+    final boolean isCurrent() {
+        return Repair.succeeds(call(group -> group.files().awaitCurrent()));
+    }
+
+    /** Call this once, when the node has started. {@code scratch} is for views, which must have the {@code wanted} files. */
+    final void startClients(int s3Port, Path scratch, Predicate<FileEntry> wanted, long seed) throws IOException {
+        workload = new Workload(id, this, new Views(this, scratch, wanted), shared, seed);
+        s3 = workload.start(s3Port);
+    }
+
+    final S3Client s3() {
         return s3;
     }
 
-    Workload workload() {
+    final Workload workload() {
         return workload;
     }
 
     /** The manifest after this node's last change or {@code awaitCurrent}, or a later one. */
-    Optional<Sample> lastSample() {
+    final Optional<Sample> lastSample() {
         return lastSample;
     }
 
-    @Override
-    public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-        ledger.get().commits.add(new Commit(id, manifest.history(), at, List.copyOf(puts), List.copyOf(deletes)));
-        sample(at.index());
-    }
-
-    @Override
-    public void replaced() {
-        sample(manifest.appliedIndex());
-    }
-
-    private void sample(long index) {
-        UUID history = manifest.history();
-        if (history == null) {
-            return;
-        }
-        Map<FilePath, FileEntry> files = manifest.page(null, Manifest.MAX_PAGE).stream()
-                .collect(Collectors.toUnmodifiableMap(FileEntry::path, entry -> entry));
-        if (lastSample.filter(last -> !last.history().equals(history)).isPresent()) {
-            ledger.get().violations.add(id + " took the manifest of another history at index " + index);
-        }
-        Sample sample = new Sample(id, history, index, files);
-        ledger.get().samples.add(sample);
-        lastSample = Optional.of(sample);
-    }
-
-    /** A leader may still count its own flush for an entry that it has sent. An image of the disk must not be older than that flush. */
-    void awaitFlush() throws InterruptedException {
-        try {
-            RaftLog log = node.server().getDivision(node.group().id()).getRaftLog();
-            boolean unused = Polling.until(FLUSH_TIMEOUT, () -> log.getFlushIndex() >= log.getNextIndex() - 1);
-        } catch (IOException | IllegalStateException e) {
-            // Ratis has closed the group, so nothing is written any more.
+    /** Takes the reports of the node's {@link ManifestRecorder}, in their order. */
+    final void saw(Observation observation) {
+        Ledger ledger = shared.ledger.get();
+        if (observation instanceof Sample sample) {
+            if (lastSample
+                    .filter(last -> !last.history().equals(sample.history()))
+                    .isPresent()) {
+                ledger.violations.add(id + " took the manifest of another history at index " + sample.index());
+            }
+            ledger.samples.add(sample);
+            lastSample = Optional.of(sample);
+        } else {
+            ledger.commits.add((Commit) observation);
         }
     }
 
     @Override
-    public String toString() {
+    public final String toString() {
         return id;
-    }
-
-    void close() throws InterruptedException {
-        workload.end();
-        endpoint.close();
-        node.close();
-        workload.awaitEnd();
     }
 }

@@ -28,8 +28,8 @@ import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 
-/** Executes the steps of one round, and tells the {@link Promise} what they cost. A step that fails or does not apply is no violation. */
-final class Operator {
+/** Executes the steps of one round on stand-alone nodes, and tells the {@link Promise} what they cost. A step that fails or does not apply is no violation. */
+final class Operator implements Cluster.Round {
     private static final Duration BOOTSTRAP_TIMEOUT = Duration.ofSeconds(35);
 
     private final Machines cluster;
@@ -50,8 +50,8 @@ final class Operator {
         this.members = members;
     }
 
-    /** Returns what happened, for people. */
-    String execute(Step step) throws IOException, InterruptedException {
+    @Override
+    public String execute(Step step) throws IOException, InterruptedException {
         random = new Random(step.seed());
         List<Machine> machines = select(step.who());
         if (machines.isEmpty() && step.who() != Who.NOBODY) {
@@ -98,6 +98,7 @@ final class Operator {
             case AWAIT_CATCH_UP -> awaitCatchUp(machines.get(0));
             case IDLE -> idle();
             case AWAIT_BOOTSTRAP -> awaitBootstrap();
+            default -> throw new IllegalArgumentException("Only an application has the step " + step);
         };
         watchBootstraps();
         return machines.isEmpty() ? result : machines + " " + result;
@@ -111,14 +112,17 @@ final class Operator {
         }
     }
 
-    /** Waits for the commands that still run. They end by their own timeouts. */
-    void finish(Duration bound) throws InterruptedException {
+    /** First waits for the commands that still run. They end by their own timeouts. */
+    @Override
+    public void repair(Duration bound) throws IOException, InterruptedException {
+        cluster.network.mend();
         for (Thread change : changes) {
             change.join(bound.toMillis());
             if (change.isAlive()) {
                 throw new Violation("A change of members ignores its timeout: " + List.of(change.getStackTrace()));
             }
         }
+        cluster.repair(promise, bound);
     }
 
     private List<Machine> select(Who who) {
@@ -137,6 +141,7 @@ final class Operator {
             case ALL_BUT_FIRST -> cast.stream().skip(1).toList();
             case MINORITY -> cast.subList(0, minority);
             case NEXT -> cast.stream().skip(minority).limit(1).toList();
+            default -> throw new IllegalArgumentException("Only an application has the role " + who);
         };
         return selected.stream().filter(machine -> !machine.isSpare()).toList();
     }
@@ -340,9 +345,7 @@ final class Operator {
     }
 
     private String backUp(Machine machine) throws IOException {
-        return machine.isRunning()
-                ? machine.process().workload().views().backUp(cluster.ledger(), random.nextInt(4) != 0)
-                : "stopped";
+        return machine.isRunning() ? BackupCall.backUp(machine, cluster.ledger(), random.nextInt(4) != 0) : "stopped";
     }
 
     private String partition(List<Machine> machines) {
@@ -374,14 +377,10 @@ final class Operator {
     }
 
     private String write(int changes, int electionTimeouts) throws InterruptedException {
-        int before = cluster.clients.acknowledged.get();
-        cluster.clients.pace = Pace.BUSY;
-        boolean unused = Polling.until(cluster.electionTimeout.multipliedBy(electionTimeouts), () -> {
+        return cluster.clients.write(changes, cluster.electionTimeout.multipliedBy(electionTimeouts), () -> {
             watchBootstraps();
-            return cluster.running().isEmpty() || cluster.clients.acknowledged.get() >= before + changes;
+            return cluster.running().isEmpty();
         });
-        cluster.clients.pace = Pace.CALM;
-        return cluster.clients.acknowledged.get() - before + " acknowledged";
     }
 
     private String idle() throws InterruptedException {

@@ -1,10 +1,12 @@
 package io.filereplication.operator;
 
 import io.filereplication.operator.Campaign.Settings;
+import io.filereplication.operator.Campaign.Shape;
 import io.filereplication.time.Deadline;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.Locale;
 import java.util.Queue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -29,7 +31,7 @@ class OperatorCampaignIT {
     @ValueSource(longs = {81, 55})
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theGroupSurvivesTheSeedsOfEachBuild(long seed) throws Exception {
-        run(seed, new Settings(ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5)));
+        run(seed, new Settings(Shape.NODES, ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5)));
     }
 
     /** Begins new seeds until the time or their number is used up, or one has failed. A seed waits much, so several run at once. */
@@ -39,10 +41,14 @@ class OperatorCampaignIT {
         Deadline end = Polling.deadline(Duration.ofMinutes(Long.parseLong(System.getProperty(MINUTES))));
         long first = Long.getLong("campaign.first", System.currentTimeMillis() / 1000);
         long seeds = Long.getLong("campaign.seeds", Long.MAX_VALUE);
-        int threads = Integer.getInteger("campaign.threads", 2);
+        Shape shape =
+                Shape.valueOf(System.getProperty("campaign.shape", "nodes").toUpperCase(Locale.ROOT));
+        int threads = Integer.getInteger("campaign.threads", shape == Shape.NODES ? 2 : 1);
         Settings settings = new Settings(
+                shape,
                 Integer.getInteger("campaign.rounds", ROUNDS),
-                Duration.ofMillis(400),
+                // A new JVM is slow, and takes processor time from the others.
+                Duration.ofMillis(Long.getLong("campaign.election", shape == Shape.NODES ? 400 : 2_000)),
                 Duration.ofSeconds(Long.getLong("campaign.bound", 120)));
         AtomicLong begun = new AtomicLong();
         Queue<Throwable> failures = new ConcurrentLinkedQueue<>();

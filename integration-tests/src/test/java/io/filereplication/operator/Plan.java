@@ -28,6 +28,82 @@ final class Plan {
         return List.copyOf(plan.steps);
     }
 
+    /** The rounds of an application repeat four themes. */
+    static List<Step> ofApplication(int round, Random random) {
+        Plan plan = new Plan(random);
+        plan.add(Action.WRITE);
+        switch (round % 4) {
+            case 1 -> plan.replaceEveryServer();
+            case 2 -> plan.stopOldServersTooEarly();
+            case 3 -> plan.followRunbook();
+            default -> plan.loseQuorum();
+        }
+        return List.copyOf(plan.steps);
+    }
+
+    private void replaceEveryServer() {
+        boolean retiresAtTheEnd = random.nextInt(3) == 0;
+        for (int i = 0; i < Servers.SIZE; i++) {
+            boolean disturbsAddition = random.nextBoolean();
+            add(Action.START_SPARE);
+            add(Action.ADD);
+            killDuringChangeIf(disturbsAddition);
+            add(Action.REMOVE, Who.FIRST);
+            killDuringChangeIf(!disturbsAddition);
+            if (!retiresAtTheEnd) {
+                add(Action.RETIRE);
+            }
+            add(oneOf(Action.WRITE, Action.WRITE_MUCH));
+        }
+        add(Action.RETIRE);
+    }
+
+    private void killDuringChangeIf(boolean kills) {
+        if (kills) {
+            add(Action.DELAY);
+            add(Action.KILL, oneOf(Who.LEADER, Who.APPLICATION_LEADER, Who.NEWEST, Who.ANY));
+            maybe(Action.WRITE, Who.NOBODY);
+            add(Action.START, Who.ALL);
+        }
+    }
+
+    /** The application moves to new servers, while the files cannot follow. */
+    private void stopOldServersTooEarly() {
+        boolean hasLeader = random.nextBoolean();
+        if (!hasLeader) {
+            add(Action.PAUSE_ELECTIONS);
+        }
+        // Two would be enough for a bootstrap, and each further JVM slows the others down.
+        for (int i = 0; i < 2; i++) {
+            add(Action.START_SPARE);
+            if (hasLeader) {
+                add(Action.PAUSE_PULLING, Who.NEWEST);
+            }
+            add(Action.ADD);
+        }
+        for (int i = 0; i < Servers.SIZE; i++) {
+            add(Action.REMOVE, Who.FIRST);
+        }
+        add(Action.STOP_TOO_EARLY);
+    }
+
+    private void followRunbook() {
+        add(Action.USE_COMMANDS);
+        add(Action.ROTATE_SECRET);
+        add(oneOf(Action.STOP, Action.KILL), Who.FIRST);
+        add(oneOf(Action.LOSE_FILES, Action.LOSE_LOG, Action.LOSE_DISK), Who.FIRST);
+        add(Action.WRITE);
+    }
+
+    /** Only the files lose their quorum, or the application does too. */
+    private void loseQuorum() {
+        add(Action.WRITE_MUCH);
+        add(Action.KILL, Who.ALL_BUT_FIRST);
+        add(oneOf(Action.LOSE_LOG, Action.LOSE_DISK), Who.ALL_BUT_FIRST);
+        add(Action.START, Who.ALL);
+        add(Action.RECOVER);
+    }
+
     private void move() {
         switch (random.nextInt(22)) {
             case 0, 1, 2, 3 -> laggingMembersMeetDamage();

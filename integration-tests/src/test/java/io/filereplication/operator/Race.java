@@ -24,10 +24,10 @@ final class Race {
     private final List<FutureTask<Call>> writers = new ArrayList<>();
 
     /** Begins the puts. */
-    Race(List<Machine> running, FilePath path, Condition condition) {
+    Race(List<NodeProcess> running, FilePath path, Condition condition) {
         CountDownLatch start = new CountDownLatch(1);
         for (int i = 0; i < WRITERS && !running.isEmpty(); i++) {
-            S3Client client = running.get(i % running.size()).process().s3();
+            S3Client client = running.get(i % running.size()).s3();
             FutureTask<Call> writer = new FutureTask<>(() -> {
                 start.await();
                 return client.put(path, Optional.of(condition), TIMEOUT);

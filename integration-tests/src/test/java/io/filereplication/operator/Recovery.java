@@ -84,7 +84,7 @@ final class Recovery {
         return "from index " + report.lastIndex() + " of term " + report.lastTerm();
     }
 
-    private static void requireKept(Sample before, Map<FilePath, FileEntry> after) {
+    static void requireKept(Sample before, Map<FilePath, FileEntry> after) {
         for (FileEntry entry : before.files().values()) {
             FileEntry now = after.get(entry.path());
             if (Workload.isPermanent(entry.path())

@@ -65,7 +65,7 @@ final class S3Client {
         Runnable calls = () -> {
             try {
                 while (!workload.isEnded()) {
-                    Polling.pause(shared.pace.pause(random).multipliedBy(SLOWDOWN));
+                    Polling.pause(shared.pause(random).multipliedBy(SLOWDOWN));
                     if (!workload.isEnded() && shared.pace != Pace.PAUSED) {
                         call.accept(random);
                     }
@@ -124,7 +124,7 @@ final class S3Client {
                 .map(S3Client::outcome)
                 .orElse(Outcome.UNKNOWN);
         ObjectWrite write = new ObjectWrite(path, content.map(Views::digest), condition);
-        Call call = new Call(id, workload.views().history(), write, outcome, begin, ledger.now());
+        Call call = new Call(id, workload.history(), write, outcome, begin, ledger.now());
         ledger.calls.add(call);
         if (outcome == Outcome.DONE) {
             shared.acknowledged.incrementAndGet();
@@ -159,8 +159,8 @@ final class S3Client {
             };
             Map<FilePath, Sha256> found = new HashMap<>();
             etags.forEach((path, etag) -> found.put(path, contentOf(etag)));
-            ledger.calls.add(new Call(
-                    id, workload.views().history(), new ObjectRead(prefix, found), Outcome.DONE, begin, ledger.now()));
+            ledger.calls.add(
+                    new Call(id, workload.history(), new ObjectRead(prefix, found), Outcome.DONE, begin, ledger.now()));
             seen.keySet().removeIf(path -> path.startsWith(prefix));
             seen.putAll(etags);
         });

@@ -51,7 +51,27 @@ record Step(Action action, Who who, long seed) {
         /** Pauses the clients, and waits for some elections or until the node has the leader's commit index. */
         AWAIT_CATCH_UP,
         /** Waits for a leader as long as a bootstrap waits for silent members. */
-        AWAIT_BOOTSTRAP
+        AWAIT_BOOTSTRAP,
+
+        // Only for an application.
+
+        /** Waits up to two elections, so that the next step meets another moment of a change. */
+        DELAY,
+        /** Stops and erases each removed server as soon as the status allows it. */
+        RETIRE,
+        /** The servers pull no files until the repair, like servers that have very many to fetch. */
+        PAUSE_PULLING,
+        /** The files have no leader until their members restart, while the application's group works. */
+        PAUSE_ELECTIONS,
+        /** Kills the removed servers although the status forbids it, and checks the other servers. */
+        STOP_TOO_EARLY,
+        /** Uses the commands for files, makes a backup, destroys files, and restores them. */
+        USE_COMMANDS,
+        ROTATE_SECRET,
+        /** Loses the storage root of a stopped server. */
+        LOSE_FILES,
+        /** Loses the Raft directory of the files on a stopped server. The application's log stays. */
+        LOSE_LOG
     }
 
     /** The cast is the members in a random order, with the leader last. */
@@ -69,7 +89,13 @@ record Step(Action action, Who who, long seed) {
         /** The largest minority, from the beginning of the cast. */
         MINORITY,
         /** The member after the minority. */
-        NEXT
+        NEXT,
+
+        // Only for an application. Its cast is its members, with the oldest first.
+
+        APPLICATION_LEADER,
+        /** The server that was started last. */
+        NEWEST
     }
 
     @Override

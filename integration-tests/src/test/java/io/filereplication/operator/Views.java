@@ -5,7 +5,6 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.operator.Ledger.View;
-import io.filereplication.plugin.FileReplicationNode;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -13,65 +12,52 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.UUID;
+import java.util.Optional;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /** Makes views and backups of one running node, and writes the files that they really contain into the ledger. */
 final class Views {
-    private static final Duration WAIT = Duration.ofMillis(500);
-    private static final String BACKUP_NAME = "2027-01-01T00-00-00Z";
+    static final Duration WAIT = Duration.ofMillis(500);
 
-    private final String id;
-    private final FileReplicationNode node;
-    private final Path storageRoot;
+    private final NodeProcess node;
     private final Path scratch;
     private final Predicate<FileEntry> wanted;
 
-    Views(Machine machine, FileReplicationNode node) throws IOException {
-        this.id = machine.id();
+    /** Empties {@code scratch}, where a killed node may have left a view. */
+    Views(NodeProcess node, Path scratch, Predicate<FileEntry> wanted) throws IOException {
+        DiskImage.delete(scratch);
         this.node = node;
-        this.storageRoot = machine.storageRoot();
-        this.scratch = Files.createDirectories(machine.scratch());
-        this.wanted = machine.wanted();
+        this.scratch = Files.createDirectories(scratch);
+        this.wanted = wanted;
     }
 
-    /** The history of the node's manifest, or null. */
-    UUID history() {
-        return node.group().manifest().history();
-    }
-
-    void view(Ledger ledger) throws InterruptedException {
+    void view(Ledger ledger) {
         Path directory = scratch.resolve("view");
+        String name = directory.toAbsolutePath().toString();
+        Optional<Long> index = node.get(group -> {
+            try {
+                return Optional.of(group.files().view("", Path.of(name), WAIT).logIndex());
+            } catch (StorageException e) {
+                if (Files.exists(Path.of(name))) {
+                    throw new IllegalStateException("A view left its directory behind: " + e, e);
+                }
+                return Optional.empty();
+            }
+        });
         try {
-            long index = node.files().view("", directory, WAIT).logIndex();
-            ledger.views.add(new View("view of " + id, history(), index, digests(directory), wanted));
-            DiskImage.delete(directory);
-        } catch (StorageException e) {
-            if (Files.exists(directory)) {
-                ledger.violations.add("A view of " + id + " left its directory behind: " + e);
+            if (index.isPresent()) {
+                add(ledger, "view", index.get(), directory);
+                DiskImage.delete(directory);
             }
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
     }
 
-    /** Sends the request of {@code fr backup} to the node. Returns the result, for people. */
-    String backUp(Ledger ledger, boolean isLocal) throws IOException {
-        Path backups = scratch.resolve("backups");
-        // The path of a socket has at most about 100 bytes.
-        Path socket = Files.createTempDirectory("campaign").resolve("socket");
-        try {
-            long index = BackupCall.run(node, storageRoot, socket, backups.resolve(BACKUP_NAME), isLocal, WAIT);
-            ledger.views.add(
-                    new View("backup of " + id, history(), index, digests(backups.resolve(BACKUP_NAME)), wanted));
-            return "index " + index;
-        } catch (BackupCall.Rejected e) {
-            return e.getMessage();
-        } finally {
-            DiskImage.delete(backups);
-            DiskImage.delete(socket.getParent());
-        }
+    /** Writes a view or a backup of all files into the ledger. */
+    void add(Ledger ledger, String kind, long index, Path directory) throws IOException {
+        ledger.views.add(new View(kind + " of " + node, node.history(), index, digests(directory), wanted));
     }
 
     /** Hashes the files below {@code root}, without the product's own directory, in which a node may delete files meanwhile. */

@@ -19,14 +19,17 @@ import java.nio.channels.Channels;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
 /**
@@ -48,7 +51,7 @@ final class Workload {
     private static final int MAX_PENDING = 3;
 
     private final String id;
-    private final FileReplication files;
+    private final NodeProcess node;
     private final Views views;
     private final Shared shared;
     private final Random random;
@@ -65,10 +68,27 @@ final class Workload {
 
         final Map<Sha256, String> etagOfContent = new ConcurrentHashMap<>();
         private final AtomicInteger contents = new AtomicInteger();
+        private final int slowdown;
         volatile Pace pace = Pace.PAUSED;
 
-        Shared(Supplier<Ledger> ledger) {
+        /** {@code slowdown} multiplies the pauses between calls. */
+        Shared(Supplier<Ledger> ledger, int slowdown) {
             this.ledger = ledger;
+            this.slowdown = slowdown;
+        }
+
+        Duration pause(Random random) {
+            return Duration.ofMillis(1 + random.nextInt(pace.maxPauseMillis * slowdown));
+        }
+
+        /** Keeps the clients busy until they have so many acknowledgements, or {@code givesUp}. Returns the result, for people. */
+        String write(int changes, Duration timeout, BooleanSupplier givesUp) throws InterruptedException {
+            int before = acknowledged.get();
+            pace = Pace.BUSY;
+            boolean unused =
+                    Polling.until(timeout, () -> givesUp.getAsBoolean() || acknowledged.get() >= before + changes);
+            pace = Pace.CALM;
+            return acknowledged.get() - before + " acknowledged";
         }
     }
 
@@ -82,15 +102,11 @@ final class Workload {
         Pace(int maxPauseMillis) {
             this.maxPauseMillis = maxPauseMillis;
         }
-
-        Duration pause(Random random) {
-            return Duration.ofMillis(1 + random.nextInt(maxPauseMillis));
-        }
     }
 
-    Workload(String id, FileReplication files, Views views, Shared shared, long seed) {
+    Workload(String id, NodeProcess node, Views views, Shared shared, long seed) {
         this.id = id;
-        this.files = files;
+        this.node = node;
         this.views = views;
         this.shared = shared;
         this.random = new Random(seed);
@@ -123,6 +139,11 @@ final class Workload {
         thread.join(Duration.ofMinutes(1).toMillis());
     }
 
+    /** The history of the node's manifest, or null. */
+    UUID history() {
+        return node.history();
+    }
+
     Views views() {
         return views;
     }
@@ -130,7 +151,7 @@ final class Workload {
     private void run() {
         try {
             while (!isEnded) {
-                Polling.pause(shared.pace.pause(random));
+                Polling.pause(shared.pause(random));
                 if (!isEnded && shared.pace != Pace.PAUSED && pending.get() < MAX_PENDING) {
                     call();
                 }
@@ -142,9 +163,9 @@ final class Workload {
         }
     }
 
-    private void call() throws InterruptedException {
+    private void call() {
         FilePath register = FilePath.of("register/" + random.nextInt(REGISTERS));
-        List<FileEntry> table = files.list(TABLE, null, 2 * TABLE_FILES);
+        List<FileEntry> table = node.get(group -> group.files().list(TABLE, null, 2 * TABLE_FILES));
         Optional<FilePath> old = table.size() < TABLE_FILES
                 ? Optional.empty()
                 : Optional.of(table.get(random.nextInt(table.size())).path());
@@ -186,39 +207,56 @@ final class Workload {
         Ledger ledger = shared.ledger.get();
         Map<FilePath, Optional<FileEntry>> expected = new HashMap<>();
         if (isConditional) {
-            puts.forEach(path -> expected.put(path, Optional.ofNullable(files.get(path))));
-            deletes.forEach(path -> expected.put(path, Optional.ofNullable(files.get(path))));
+            puts.forEach(path -> expected.put(path, entry(path)));
+            deletes.forEach(path -> expected.put(path, entry(path)));
         }
         if (deletes.stream().anyMatch(path -> expected.get(path).isEmpty())) {
             return CompletableFuture.completedFuture(Outcome.REJECTED);
         }
         long begin = ledger.now();
+        Map<FilePath, byte[]> contents = new LinkedHashMap<>();
         Map<FilePath, Sha256> digests = new HashMap<>();
-        CompletableFuture<?> committed;
+        puts.forEach(path -> contents.put(path, newContent()));
+        contents.forEach((path, content) -> digests.put(path, Views.digest(content)));
+        pending.incrementAndGet();
+        return node.call(group -> commit(group.files(), contents, deletes, expected))
+                .handle((told, failure) -> {
+                    if (failure != null && !isEnded) {
+                        ledger.violations.add("The client of " + id + " got " + failure);
+                    }
+                    // The node of a killed process lives on for a moment, but its clients would hear nothing.
+                    Outcome outcome = isEnded || failure != null ? Outcome.UNKNOWN : told;
+                    ledger.calls.add(new Call(
+                            id, node.history(), new Change(digests, deletes, expected), outcome, begin, ledger.now()));
+                    if (outcome == Outcome.DONE) {
+                        shared.acknowledged.incrementAndGet();
+                    }
+                    pending.decrementAndGet();
+                    return outcome;
+                });
+    }
+
+    private Optional<FileEntry> entry(FilePath path) {
+        return node.get(group -> Optional.ofNullable(group.files().get(path)));
+    }
+
+    /** Runs in the node's process. */
+    private static CompletableFuture<Outcome> commit(
+            FileReplication files,
+            Map<FilePath, byte[]> puts,
+            List<FilePath> deletes,
+            Map<FilePath, Optional<FileEntry>> expected) {
         try (FileChange change = files.change()) {
-            for (FilePath path : puts) {
-                byte[] content = newContent();
-                digests.put(path, Views.digest(content));
-                change.put(path, Channels.newChannel(new ByteArrayInputStream(content)), Attributes.NONE);
+            for (Map.Entry<FilePath, byte[]> put : puts.entrySet()) {
+                change.put(
+                        put.getKey(), Channels.newChannel(new ByteArrayInputStream(put.getValue())), Attributes.NONE);
             }
             deletes.forEach(change::delete);
             expected.forEach((path, entry) -> change.expect(path, entry.orElse(null)));
-            committed = change.commitAsync();
+            return change.commitAsync().handle((entries, failure) -> outcome(failure));
         } catch (IOException | StorageException e) {
-            committed = CompletableFuture.failedFuture(e);
+            return CompletableFuture.completedFuture(outcome(e));
         }
-        pending.incrementAndGet();
-        return committed.handle((entries, failure) -> {
-            // The node of a killed process lives on for a moment, but its clients would hear nothing.
-            Outcome outcome = isEnded ? Outcome.UNKNOWN : outcome(failure);
-            ledger.calls.add(new Call(
-                    id, views.history(), new Change(digests, deletes, expected), outcome, begin, ledger.now()));
-            if (outcome == Outcome.DONE) {
-                shared.acknowledged.incrementAndGet();
-            }
-            pending.decrementAndGet();
-            return outcome;
-        });
     }
 
     private static Outcome outcome(Throwable failure) {
@@ -231,16 +269,19 @@ final class Workload {
                 : cause instanceof TooFewCopiesException ? Outcome.REJECTED : Outcome.UNKNOWN;
     }
 
-    private CompletableFuture<Void> read(FilePath path) {
+    private CompletableFuture<?> read(FilePath path) {
         Ledger ledger = shared.ledger.get();
         long begin = ledger.now();
         pending.incrementAndGet();
-        return files.awaitCurrent().whenComplete((current, failure) -> {
-            if (failure == null) {
-                Read read = new Read(path, Optional.ofNullable(files.get(path)));
-                ledger.calls.add(new Call(id, views.history(), read, Outcome.DONE, begin, ledger.now()));
-            }
-            pending.decrementAndGet();
-        });
+        return node.call(group -> group.files()
+                        .awaitCurrent()
+                        .thenApply(current -> Optional.ofNullable(group.files().get(path))))
+                .whenComplete((found, failure) -> {
+                    if (failure == null) {
+                        ledger.calls.add(
+                                new Call(id, node.history(), new Read(path, found), Outcome.DONE, begin, ledger.now()));
+                    }
+                    pending.decrementAndGet();
+                });
     }
 }

@@ -1,4 +1,4 @@
-package io.filereplication.model;
+package io.filereplication.cluster;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -19,12 +19,12 @@ import java.nio.file.Path;
 import java.util.List;
 
 /** Runs the commands of {@code fr} in this JVM. Uses reflection, because only the command-line jar has them. */
-final class Fr {
+public final class Fr {
     private static final ClassLoader COMMANDS = commands();
 
     private Fr() {}
 
-    record Said(int code, String out, String err) {}
+    public record Said(int code, String out, String err) {}
 
     /** The library comes from the class path, and the packages of the commands always from the jar, which also has their dependencies. */
     private static ClassLoader commands() {
@@ -49,14 +49,14 @@ final class Fr {
     }
 
     /** Gives the node a control socket. */
-    static AutoCloseable listen(FileReplicationNode node, Path storageRoot, Path socket)
+    public static AutoCloseable listen(FileReplicationNode node, Path storageRoot, Path socket)
             throws ReflectiveOperationException {
         return (AutoCloseable) type("node.command.ControlServer")
                 .getMethod("listen", Path.class, ReplicatedGroup.class, String.class, Path.class)
                 .invoke(null, socket, node.group(), "files", storageRoot);
     }
 
-    static Said run(List<String> arguments) throws ReflectiveOperationException {
+    public static Said run(List<String> arguments) throws ReflectiveOperationException {
         Class<?> streams = type("cli.console.Streams");
         Constructor<?> made =
                 streams.getDeclaredConstructor(InputStream.class, PrintStream.class, PrintStream.class, boolean.class);
