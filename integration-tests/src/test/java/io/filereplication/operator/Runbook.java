@@ -102,7 +102,8 @@ final class Runbook {
     private void followProblems() throws IOException, InterruptedException {
         for (Server server : application.members()) {
             Status status = server.status();
-            Optional<Problem> problem = status.problem("log_lost", "log_damaged", "raft_stopped", "history_mismatch");
+            Optional<Problem> problem =
+                    status.problem("log_lost", "log_damaged", "raft_stopped", "root_replaced", "history_mismatch");
             problem.ifPresent(found -> cluster.diary.accept(server + " says: " + found.sentence()));
             switch (problem.map(Problem::code).orElse("")) {
                 case "log_lost", "log_damaged" -> {
@@ -112,6 +113,8 @@ final class Runbook {
                     cluster.erase(server);
                 }
                 case "raft_stopped" -> cluster.restart(server);
+                case "root_replaced" ->
+                    cluster.diary.accept(server.fr("verify", "--accept").toString());
                 case "history_mismatch" -> {
                     if (promise.keepsLog()) {
                         throw new Violation(server + " has files of another history, without a recovery");
