@@ -251,7 +251,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         isFirstEntryForced = true;
     }
 
-    /** While its log is stuck, this node takes no vote requests. With the highest priority, its denial would be a veto. */
+    /** While its log is stuck, this node neither grants nor receives votes. With the highest priority, it would veto the others and win again. */
     public void abstainFromVotes(boolean isStuck) {
         isLogStuck = isStuck;
     }
@@ -288,7 +288,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return log == null
                 ? MemberLog.unknown(self)
                 : log.describe(
-                        requester, host.isCurrent().getAsBoolean(), abstains(now), witness.commits(log.history()));
+                        requester,
+                        host.isCurrent().getAsBoolean(),
+                        isLogStuck || abstains(now),
+                        witness.commits(log.history()));
     }
 
     /** Completes with the reason to reject {@code rpc}, or with nothing. */
@@ -328,7 +331,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             return Optional.of(rpc.from() + " is not a member");
         }
         return sender.abstains()
-                ? Optional.of(rpc.from() + " must not lead, because it may have lost log entries")
+                ? Optional.of(rpc.from() + " must not lead: it may have lost log entries, or its disk hangs")
                 : Optional.empty();
     }
 

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param hasRequester true if the requester has written to this log. A member that does not know yet reports true, and no
  *     leader. Older builds report false
  * @param requesterIndex an index that the requester's log is known to have had, or -1
- * @param abstains true if the member may have lost log entries, and must not get votes
+ * @param abstains true if the member may have lost log entries or cannot write its log, and must not get votes
  * @param commits the first and the last committed entry of each recent term; empty from older builds
  * @param listeners the subset of {@code members} without a vote; empty from builds up to 0.2.0
  */
