@@ -159,6 +159,9 @@ class RecoveryTest {
     @Test
     @Tag("slow")
     void aPreviewNamesMissingFilesAndChangesNothing() throws IOException {
+        for (FileEntry entry : acknowledged) {
+            Files.deleteIfExists(kept(Names.of(entry))); // a new file may still have its second name
+        }
         Files.delete(home.resolve("n1/files/stays"));
         Files.move(home.resolve("n1/files/new/file"), kept(Names.of(acknowledged.get(0))));
         Files.createFile(logOf(home).resolve("current/log_inprogress_999"));
