@@ -216,10 +216,11 @@ final class Model {
                     .orElse(null);
             if (passing == null) {
                 passing = new Copy(path, file(path));
-                trash.add(passing);
             } else {
                 passing.duplicates++;
+                trash.remove(passing); // it may be the newest version now
             }
+            trash.add(passing);
             passing.isOptional = true;
         }
 
