@@ -1,10 +1,13 @@
 package io.filereplication.metrics;
 
 import io.filereplication.NodeId;
+import io.filereplication.pull.PullerStats;
+import io.filereplication.status.NodeHealth;
 import java.lang.reflect.Constructor;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.RecordComponent;
 import java.lang.reflect.Type;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
@@ -72,12 +75,25 @@ final class Readings {
             constructor.setAccessible(true);
             Object[] values = new Object[components.length];
             for (int i = 0; i < values.length; i++) {
-                values[i] = value(types[i], components[i].getGenericType());
+                values[i] = components[i].getName().equals("health")
+                        ? health()
+                        : value(types[i], components[i].getGenericType());
             }
             return constructor.newInstance(values);
         } catch (ReflectiveOperationException e) {
             throw new LinkageError("A " + type + " could not be made", e);
         }
+    }
+
+    /** Has the names that a node really reports. The metric of failing writes has its own component. */
+    private Map<String, Long> health() {
+        NodeHealth health = new NodeHealth(() -> true, () -> Duration.ZERO, () -> 0);
+        health.update(new NodeHealth.Sample(
+                0, List.of(), 0, 0, 0, new Readings(0, peer).fill(PullerStats.class), Duration.ZERO));
+        Map<String, Long> numbers = new TreeMap<>(health.statistics());
+        numbers.remove("writes_failing");
+        numbers.replaceAll((name, zero) -> next.getAndIncrement());
+        return numbers;
     }
 
     private Object value(Class<?> type, Type generic) {

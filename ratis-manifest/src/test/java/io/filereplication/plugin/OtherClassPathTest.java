@@ -103,23 +103,27 @@ class OtherClassPathTest {
 
     @SuppressWarnings("unchecked")
     private static List<String> runProgram(ClassLoader loader, Path directory) throws Exception {
-        return ((Callable<List<String>>) loader.loadClass(Program.class.getName())
-                        .getConstructor(Path.class, int.class, int.class)
-                        .newInstance(directory, FreePorts.next(), FreePorts.next()))
-                .call();
+        // Ratis finds its server through the context class loader.
+        ClassLoader before = Thread.currentThread().getContextClassLoader();
+        Thread.currentThread().setContextClassLoader(loader);
+        try {
+            return ((Callable<List<String>>) loader.loadClass(Program.class.getName())
+                            .getConstructor(Path.class, int.class, int.class)
+                            .newInstance(directory, FreePorts.next(), FreePorts.next()))
+                    .call();
+        } finally {
+            Thread.currentThread().setContextClassLoader(before);
+        }
     }
 
     @BeforeAll
     static void run(@TempDir Path directory) throws Exception {
         ByteArrayOutputStream written = new ByteArrayOutputStream();
         PrintStream standardError = System.err;
-        ClassLoader before = Thread.currentThread().getContextClassLoader();
         System.setErr(new PrintStream(written, true, UTF_8));
-        Thread.currentThread().setContextClassLoader(OTHER);
         try {
             problems = runProgram(OTHER, directory);
         } finally {
-            Thread.currentThread().setContextClassLoader(before);
             System.setErr(standardError);
             standardError.print(written.toString(UTF_8));
         }
