@@ -6,6 +6,7 @@ import io.filereplication.operator.Server.Status;
 import io.filereplication.operator.Step.Who;
 import io.filereplication.operator.Workload.Pace;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -123,8 +124,16 @@ final class EmbeddedOperator implements Cluster.Round {
     private void pauseElections() throws IOException, InterruptedException {
         String files = newest().fileGroup();
         for (Server server : cluster.running()) {
-            ApplicationGroup.require(
-                    "election", "pause", "-groupid", files, "-peers", server.address(), "-address", server.address());
+            // The shell compares addresses as text, and has stored the host's name for each server that it has added.
+            String address = server.address();
+            String named = address.replace(
+                    "127.0.0.1", InetAddress.getLoopbackAddress().getHostName());
+            if (ApplicationGroup.shell(
+                            List.of("election", "pause", "-groupid", files, "-peers", address, "-address", named))
+                    .isPresent()) {
+                ApplicationGroup.require(
+                        "election", "pause", "-groupid", files, "-peers", address, "-address", address);
+            }
         }
         Polling.await(cluster.settings.bound(), "the files to have no leader", () -> {
             Optional<Server> leader = leaderOfFiles();
