@@ -57,6 +57,7 @@ final class DataStreamConnection {
     private final Object lock = new Object();
     private @Nullable DataStreamClient client;
     private int openResponses;
+    private long usedNanos = System.nanoTime();
     private boolean retired;
     private boolean closed;
 
@@ -94,6 +95,13 @@ final class DataStreamConnection {
     boolean isUsable() {
         synchronized (lock) {
             return !retired;
+        }
+    }
+
+    /** Returns true if the connection has had no open response for {@code time}. */
+    boolean isIdleFor(Duration time) {
+        synchronized (lock) {
+            return openResponses == 0 && System.nanoTime() - usedNanos >= time.toNanos();
         }
     }
 
@@ -201,6 +209,7 @@ final class DataStreamConnection {
         DataStreamClient unused;
         synchronized (lock) {
             openResponses--;
+            usedNanos = System.nanoTime();
             unused = takeUnusedClient();
         }
         close(unused);

@@ -35,7 +35,8 @@ import org.jspecify.annotations.Nullable;
  * <p>Ratis connects inside the call that sends, without a timeout. Requests are therefore sent on the connection's own
  * thread, and callers wait with their own timeouts. If a response times out, its connection is retired: its other
  * responses may finish, but no new requests are sent on it. If a message fails authentication, its connection is closed
- * at once.
+ * at once. A connection that has been idle for the longest timeout is replaced before its next request: a firewall may have forgotten it,
+ * and a put would wait for the timeouts of several such connections in turn.
  *
  * <p>TLS comes from Ratis: the {@code TlsConf} that {@code NettyConfigKeys.DataStream.Client} finds in the parameters.
  */
@@ -120,7 +121,7 @@ public final class DataStreamTransport implements PeerTransport {
                             FetchException.Kind.UNREACHABLE, "The transport to " + peer + " is closed");
                 }
                 DataStreamConnection known = connections.get(route);
-                if (known != null && known.isUsable() && known.address().equals(address)) {
+                if (known != null && known.isUsable() && known.address().equals(address) && !known.isIdleFor(timeouts.acknowledgementTimeout())) {
                     return known;
                 }
                 if (known != null) {

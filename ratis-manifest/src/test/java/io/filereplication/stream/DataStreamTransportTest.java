@@ -305,6 +305,42 @@ class DataStreamTransportTest {
         }
     }
 
+    /** A firewall may have forgotten it. */
+    @Test
+    void anIdleConnectionIsReplacedBeforeItsNextRequest() throws Exception {
+        FetchConfig impatient = new FetchConfig(CONNECT, Duration.ofNanos(1), LONG, LONG, LONG);
+        try (ServerSocket server =
+                        new ServerSocket(port(peer.getDataStreamAddress()), 5, InetAddress.getLoopbackAddress());
+                DataStreamTransport transport =
+                        new DataStreamTransport("test", groupId, id -> peer, properties, new Parameters(), impatient)) {
+            server.setSoTimeout((int) LONG.toMillis());
+            PeerTransport.Response busy = transport.send(PEER, Lane.SMALL, bytes("the first"), CONNECT);
+            try (Socket first = server.accept()) {
+                first.setSoTimeout((int) LONG.toMillis());
+                readUntil(first, "the first");
+                PeerTransport.Response other = transport.send(PEER, Lane.SMALL, bytes("the second"), CONNECT);
+                readUntil(first, "the second");
+                busy.close();
+                other.close();
+                assertThat(isEndedByRequests(first, transport)).isTrue();
+            }
+        }
+    }
+
+    /** Needs several requests if the connection's thread releases a response late. */
+    private static boolean isEndedByRequests(Socket socket, PeerTransport transport) throws Exception {
+        socket.setSoTimeout(200);
+        for (int i = 0; i < 50; i++) {
+            try (PeerTransport.Response unused = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
+                socket.getInputStream().readAllBytes();
+                return true;
+            } catch (SocketTimeoutException e) {
+                // The connection is still open.
+            }
+        }
+        return false;
+    }
+
     /** Reads until {@code text} arrives, and ignores the bytes that Ratis adds. */
     private static void readUntil(Socket socket, String text) throws IOException {
         InputStream in = socket.getInputStream();
