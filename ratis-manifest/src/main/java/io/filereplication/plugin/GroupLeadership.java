@@ -138,7 +138,7 @@ final class GroupLeadership implements Succession.Raft {
                 BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.seconds() >= seconds;
                 context.node()
                         .staleConnections()
-                        .test(division.getRaftServer(), context.settings().group(), RaftIds.peerId(peer), isStalled);
+                        .test(division, RaftIds.peerId(peer), isStalled);
             }
         });
     }

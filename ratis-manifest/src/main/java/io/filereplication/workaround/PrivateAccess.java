@@ -65,8 +65,13 @@ public final class PrivateAccess {
             "set the level of Netty's LoggingHandler to WARN",
             field("netty.server.NettyServerStreamRpc", "channelFuture", Future.class));
 
+    static final PrivateAccess PEER_CHANNEL = new PrivateAccess(
+            "writes stop for minutes if a firewall forgets an idle connection",
+            "restart the leader then",
+            field("grpc.server.GrpcServerProtocolClient", "channel", Object.class));
+
     private static final List<PrivateAccess> ALL =
-            List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, ACCEPT_LOG);
+            List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, ACCEPT_LOG, PEER_CHANNEL);
 
     private final String consequence;
     private final String wayOut;

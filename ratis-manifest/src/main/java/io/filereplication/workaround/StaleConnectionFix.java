@@ -16,6 +16,16 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.apache.ratis.util.JavaUtils;
 import org.apache.ratis.util.ProtoUtils;
+import org.apache.ratis.thirdparty.io.grpc.CallOptions;
+import org.apache.ratis.thirdparty.io.grpc.Channel;
+import org.apache.ratis.thirdparty.io.grpc.ClientCall;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
+import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
+import org.apache.ratis.grpc.server.GrpcServicesImpl;
+import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
+import org.apache.ratis.proto.RaftProtos.ReadIndexReplyProto;
 
 /**
  * Replaces a server's connection to a peer if it delivers nothing. Ratis 3.3.0 keeps that connection whatever times out on it. TCP and gRPC
@@ -30,6 +40,9 @@ public final class StaleConnectionFix {
 
     private static final Set<Status.Code> NO_REPLY = Set.of(Status.Code.DEADLINE_EXCEEDED, Status.Code.UNAVAILABLE);
 
+    /** No server has this method, so gRPC itself replies. That needs no disk, lock or group of the peer, and Ratis logs nothing. */
+    private static final MethodDescriptor<?, ReadIndexReplyProto> PING = RaftServerProtocolServiceGrpc.getReadIndexMethod().toBuilder().setFullMethodName("filereplication/ping").build();
+
     private final Scheduler scheduler;
     private final Set<RaftPeerId> recent = ConcurrentHashMap.newKeySet();
 
@@ -37,30 +50,36 @@ public final class StaleConnectionFix {
         this.scheduler = scheduler;
     }
 
-    /**
-     * Replaces the connection if a request on it gets no reply, and {@code isStalled} is then still true. A peer that does not lead declines a
-     * read index without its disk or a lock, so this request tells a dead connection from a slow peer.
-     */
-    public void test(RaftServer server, RaftGroupId group, RaftPeerId peer, BooleanSupplier isStalled) {
-        ReadIndexRequestProto request = ReadIndexRequestProto.newBuilder()
-                .setServerRequest(RaftRpcRequestProto.newBuilder()
-                        .setRequestorId(server.getId().toByteString())
-                        .setReplyId(peer.toByteString())
-                        .setRaftGroupId(ProtoUtils.toRaftGroupIdProtoBuilder(group)))
-                .build();
-        var reply = CompletableFuture.completedFuture(server.getServerRpc())
-                .thenComposeAsync(
-                        rpc -> JavaUtils.callAsUnchecked(() -> rpc.async().readIndexAsync(request)),
-                        scheduler::executeSoon);
-        var unused = scheduler.orTimeout(reply, TIMEOUT).whenComplete((replied, failure) -> {
-            boolean isDead = failure instanceof TimeoutException
-                    || (failure != null
-                            && NO_REPLY.contains(Status.fromThrowable(failure).getCode()));
-            if (isDead && isStalled.getAsBoolean() && recent.add(peer)) {
-                scheduler.schedule(TIMEOUT, () -> recent.remove(peer));
-                scheduler.executeSoon(() -> replace(server, peer));
+    /** Replaces the connection if a request on it gets no reply, and {@code isStalled} is then still true. */
+    public void test(RaftServer.Division division, RaftPeerId peer, BooleanSupplier isStalled) {
+        RaftServer server = division.getRaftServer();
+        ClientCall.Listener<ReadIndexReplyProto> onReply = new ClientCall.Listener<>() {
+            @Override
+            public void onClose(Status status, Metadata trailers) {
+                if (NO_REPLY.contains(status.getCode()) && isStalled.getAsBoolean() && recent.add(peer)) {
+                    scheduler.schedule(TIMEOUT, () -> recent.remove(peer));
+                    scheduler.executeSoon(() -> replace(server, peer));
+                }
             }
-        });
+        };
+        scheduler.executeSoon(() -> PrivateAccess.PEER_CHANNEL.use(division, ratis -> {
+            Object client = client(server, peer);
+            if (client != null) {
+                var options = CallOptions.DEFAULT.withDeadlineAfter(TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+                var call = ((Channel) ratis.call(client, "channel")).newCall(PING, options);
+                call.start(onReply, new Metadata());
+                call.halfClose();
+            }
+        }));
+    }
+
+    /** Returns null if the server is closing, has never had this peer, or does not use gRPC. */
+    private static @Nullable Object client(RaftServer server, RaftPeerId peer) {
+        try {
+            return server.getServerRpc() instanceof GrpcServicesImpl rpc ? rpc.getProxies().getProxy(peer) : null;
+        } catch (IOException | RuntimeException e) {
+            return null;
+        }
     }
 
     private static void replace(RaftServer server, RaftPeerId peer) {
