@@ -19,6 +19,7 @@ import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import io.filereplication.store.LocalFiles;
 
 /**
  * Polls the state of a group for which there are no events: progress, links, writes, the roles of listeners, problems of the membership, and the disks.
@@ -31,6 +32,7 @@ record GroupMonitor(
         GroupRaft raft,
         GroupLeadership leadership,
         GroupFiles files,
+        LocalFiles store,
         DiskProbe disks,
         @Nullable Following following,
         Scheduler polling) {
@@ -81,6 +83,7 @@ record GroupMonitor(
                 manifest.appliedIndex(),
                 files.puller().caughtUpIndex(),
                 files.puller().stats(),
+                store.isPutting(),
                 raft.ratis().silence());
     }
 

@@ -81,6 +81,7 @@ public final class NodeHealth {
      * @param voters for each voter, the end of the log on its disk. Negative for this node, and unless this node leads and hears the voter
      * @param committed the highest commit index of any member, as far as this node knows
      * @param caughtUp the files up to this index are here
+     * @param isPutting true while this node has a put of its own, which reaches no stage before its bytes are on the disk
      * @param silence how long this node has heard of no leader
      */
     public record Sample(
@@ -90,6 +91,7 @@ public final class NodeHealth {
             long applied,
             long caughtUp,
             PullerStats pulls,
+            boolean isPutting,
             Duration silence) {}
 
     /** {@code writerWait} returns how long calls have waited for one log entry. */
@@ -111,7 +113,7 @@ public final class NodeHealth {
                         > now.voters().size();
         synchronized (this) {
             // A delete leaves no missing file, so each log entry counts as work for the disks.
-            needsProbe |= !follows || now.applied() != seenIndex;
+            needsProbe |= !follows || now.isPutting() || now.applied() != seenIndex;
             seenIndex = now.applied();
             update("log", now.flushed(), isWriting || isOutrun || isLogStuck() || now.committed() > now.flushed());
             update("apply", now.applied(), Math.min(now.flushed(), now.committed()) > now.applied());

@@ -232,6 +232,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean isPutting() {
+        return files.isPutting();
+    }
+
+    @Override
     public List<Placed> keepPlaced(List<FilePath> paths) {
         return files.keepPlaced(paths);
     }

@@ -25,6 +25,7 @@ final class NodeHealthTest {
     private long committed = 5;
     private long applied = 5;
     private long caughtUp = 5;
+    private boolean isPutting;
     private Duration silence = Duration.ZERO;
     private final NodeHealth health = new NodeHealth(() -> followsLog, () -> Duration.ZERO, () -> nanos);
 
@@ -32,7 +33,7 @@ final class NodeHealthTest {
         for (int i = 0; i < seconds; i++) {
             nanos += Duration.ofSeconds(1).toNanos();
             health.update(new NodeHealth.Sample(
-                    flushed, voters, committed, applied, caughtUp, new PullerStats(pulls, Map.of()), silence));
+                    flushed, voters, committed, applied, caughtUp, new PullerStats(pulls, Map.of()), isPutting, silence));
         }
     }
 
@@ -111,6 +112,17 @@ final class NodeHealthTest {
         pass(1);
         assertThat(health.takeWork()).as("an entry that is not written").isTrue();
         health.probed(READ_ONLY);
+        assertThat(health.takeWork()).isTrue();
+    }
+
+    @Test
+    void aPutThatHasNotReachedTheLogMakesTheProbeWrite() {
+        pass(1);
+        assertThat(health.takeWork()).isTrue();
+
+        isPutting = true;
+        pass(1);
+
         assertThat(health.takeWork()).isTrue();
     }
 

@@ -246,6 +246,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     PutFile beginPut(FilePath path, long sizeHint) throws StorageException;
 
+    /** Returns true while a put, copy or registration on this node has not ended. Never blocks. */
+    boolean isPutting();
+
     /**
      * Keeps files that are already in place at their paths, so that they can be registered there. Hashes each file, and fsyncs each file
      * and each directory once. Files fail independently, for example if one changes in the meantime.

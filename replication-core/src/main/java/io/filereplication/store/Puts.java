@@ -90,6 +90,10 @@ final class Puts {
         }
     }
 
+    boolean isPutting() {
+        return puts.get() > 0;
+    }
+
     private void beginPut(int max) throws StorageException {
         if (puts.incrementAndGet() > max) {
             puts.decrementAndGet();

@@ -809,6 +809,11 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public boolean isPutting() {
+        return puts.isPutting();
+    }
+
+    @Override
     public List<Placed> keepPlaced(List<FilePath> paths) {
         return puts.keepPlaced(paths);
     }
