@@ -136,9 +136,7 @@ final class GroupLeadership implements Succession.Raft {
             // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
             if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
                 BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.seconds() >= seconds;
-                context.node()
-                        .staleConnections()
-                        .test(division, RaftIds.peerId(peer), isStalled);
+                context.node().staleConnections().test(division, RaftIds.peerId(peer), isStalled);
             }
         });
     }

@@ -5,6 +5,7 @@ import io.filereplication.Problem;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.AcceptLogFix;
 import io.filereplication.workaround.ListenerFix;
@@ -19,7 +20,6 @@ import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import io.filereplication.store.LocalFiles;
 
 /**
  * Polls the state of a group for which there are no events: progress, links, writes, the roles of listeners, problems of the membership, and the disks.

@@ -171,7 +171,15 @@ final class GroupParts implements AutoCloseable {
                 InstantSource.system(),
                 context.newLog());
         GroupMonitor monitor = new GroupMonitor(
-                context, manifest, raft, leadership, files, store, disks, following, context.newScheduler("monitor", 2));
+                context,
+                manifest,
+                raft,
+                leadership,
+                files,
+                store,
+                disks,
+                following,
+                context.newScheduler("monitor", 2));
         Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler());
         lifecycle = new GroupLifecycle(id, raft, files, status, monitor, startUpgrade, host.serving());
         subscribe(store);

@@ -121,7 +121,10 @@ public final class DataStreamTransport implements PeerTransport {
                             FetchException.Kind.UNREACHABLE, "The transport to " + peer + " is closed");
                 }
                 DataStreamConnection known = connections.get(route);
-                if (known != null && known.isUsable() && known.address().equals(address) && !known.isIdleFor(timeouts.acknowledgementTimeout())) {
+                if (known != null
+                        && known.isUsable()
+                        && known.address().equals(address)
+                        && !known.isIdleFor(timeouts.acknowledgementTimeout())) {
                     return known;
                 }
                 if (known != null) {

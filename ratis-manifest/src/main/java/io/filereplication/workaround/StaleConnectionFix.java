@@ -4,28 +4,21 @@ import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeoutException;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
-import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
-import org.apache.ratis.proto.RaftProtos.ReadIndexRequestProto;
-import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.grpc.server.GrpcServicesImpl;
+import org.apache.ratis.proto.RaftProtos.ReadIndexReplyProto;
+import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.thirdparty.io.grpc.Status;
-import org.apache.ratis.util.JavaUtils;
-import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.Channel;
 import org.apache.ratis.thirdparty.io.grpc.ClientCall;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
-import java.util.concurrent.TimeUnit;
+import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.jspecify.annotations.Nullable;
-import org.apache.ratis.grpc.server.GrpcServicesImpl;
-import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
-import org.apache.ratis.proto.RaftProtos.ReadIndexReplyProto;
 
 /**
  * Replaces a server's connection to a peer if it delivers nothing. Ratis 3.3.0 keeps that connection whatever times out on it. TCP and gRPC
@@ -41,7 +34,10 @@ public final class StaleConnectionFix {
     private static final Set<Status.Code> NO_REPLY = Set.of(Status.Code.DEADLINE_EXCEEDED, Status.Code.UNAVAILABLE);
 
     /** No server has this method, so gRPC itself replies. That needs no disk, lock or group of the peer, and Ratis logs nothing. */
-    private static final MethodDescriptor<?, ReadIndexReplyProto> PING = RaftServerProtocolServiceGrpc.getReadIndexMethod().toBuilder().setFullMethodName("filereplication/ping").build();
+    private static final MethodDescriptor<?, ReadIndexReplyProto> PING =
+            RaftServerProtocolServiceGrpc.getReadIndexMethod().toBuilder()
+                    .setFullMethodName("filereplication/ping")
+                    .build();
 
     private final Scheduler scheduler;
     private final Set<RaftPeerId> recent = ConcurrentHashMap.newKeySet();
@@ -76,7 +72,9 @@ public final class StaleConnectionFix {
     /** Returns null if the server is closing, has never had this peer, or does not use gRPC. */
     private static @Nullable Object client(RaftServer server, RaftPeerId peer) {
         try {
-            return server.getServerRpc() instanceof GrpcServicesImpl rpc ? rpc.getProxies().getProxy(peer) : null;
+            return server.getServerRpc() instanceof GrpcServicesImpl rpc
+                    ? rpc.getProxies().getProxy(peer)
+                    : null;
         } catch (IOException | RuntimeException e) {
             return null;
         }

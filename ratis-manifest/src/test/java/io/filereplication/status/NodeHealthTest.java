@@ -33,7 +33,14 @@ final class NodeHealthTest {
         for (int i = 0; i < seconds; i++) {
             nanos += Duration.ofSeconds(1).toNanos();
             health.update(new NodeHealth.Sample(
-                    flushed, voters, committed, applied, caughtUp, new PullerStats(pulls, Map.of()), isPutting, silence));
+                    flushed,
+                    voters,
+                    committed,
+                    applied,
+                    caughtUp,
+                    new PullerStats(pulls, Map.of()),
+                    isPutting,
+                    silence));
         }
     }
 
