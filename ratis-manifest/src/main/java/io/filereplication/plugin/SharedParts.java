@@ -74,7 +74,6 @@ final class SharedParts implements AutoCloseable {
         // so there is one for each transfer.
         int transfers = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
         scheduler = new ThreadScheduler(self + "-serve", transfers);
-        // A larger pool would start another thread for each check, until it is full.
         secretsThread = new ThreadScheduler(self + "-secrets", 1);
         responders = newResponders(self + "-answer-", ServeCapacity.threads(settings.serve()));
         boolean isComplete = false;
@@ -84,8 +83,10 @@ final class SharedParts implements AutoCloseable {
             outgoing = new BandwidthLimits<>(scheduler);
             outgoing.limit(settings.outgoing().node(), settings.outgoing().eachPeer());
             capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
-            secretsThread.execute(ServerSessions::loadAlgorithms);
-            secretsThread.execute(this::watchSecrets);
+            secretsThread.execute(() -> {
+                secretsThread.execute(this::watchSecrets); // runs next, on the same thread
+                ServerSessions.loadAlgorithms();
+            });
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
             portProbes = new PortProbes(probeThreads);

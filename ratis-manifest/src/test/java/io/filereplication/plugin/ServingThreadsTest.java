@@ -132,7 +132,7 @@ class ServingThreadsTest {
                 await().atMost(30, TimeUnit.SECONDS)
                         .until(() -> shared.secrets().ids().equals(List.of(id)));
             }
-            assertThat(threadsOf(idle)).containsExactly("idle-secrets-worker-1");
+            assertThat(threadsOf(idle)).containsExactly("idle-secrets");
         }
         assertThat(threadsOf(idle)).isEmpty();
     }

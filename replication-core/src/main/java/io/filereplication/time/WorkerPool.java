@@ -1,6 +1,5 @@
 package io.filereplication.time;
 
-import io.filereplication.time.ThreadScheduler.OwnThreads;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.HashSet;

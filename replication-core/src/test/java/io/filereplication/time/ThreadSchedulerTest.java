@@ -135,7 +135,7 @@ class ThreadSchedulerTest {
     /** A thread that cannot be started must not stay in memory. */
     @Test
     void keepsNothingOfAThreadThatWasNeverStarted() {
-        ThreadScheduler.OwnThreads threads = new ThreadScheduler.OwnThreads("never-started");
+        OwnThreads threads = new OwnThreads("never-started");
         WeakReference<Thread> thread = new WeakReference<>(threads.newWorker(() -> {}));
 
         await().atMost(Duration.ofSeconds(20)).until(() -> {

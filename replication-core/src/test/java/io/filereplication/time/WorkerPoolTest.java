@@ -2,7 +2,6 @@ package io.filereplication.time;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.time.ThreadScheduler.OwnThreads;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
