@@ -9,7 +9,6 @@ import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupWriter;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.BackupProto;
@@ -29,23 +28,12 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** Handles {@code backup}: chooses the files of a backup, waits for them, and passes them to a {@link BackupWriter}. */
-final class BackupRequest {
+record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conversation) {
     private static final Duration MIN_OPEN_WAIT = Duration.ofSeconds(2);
     /** A file that still cannot be opened was changed or deleted by another program, which the node may not know yet. */
     private static final int ATTEMPTS_BEFORE_REPAIR = 2;
 
-    private final ReplicatedGroup group;
-    private final Path storageRoot;
-    private final Conversation conversation;
-
-    BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conversation) {
-        this.group = group;
-        this.storageRoot = storageRoot;
-        this.conversation = conversation;
-    }
-
-    DoneProto execute(BackupProto request)
-            throws CommandFailure, DisconnectedException, InterruptedException, IOException, StorageException {
+    DoneProto execute(BackupProto request) throws CommandFailure, IOException, InterruptedException, StorageException {
         Path backups = Path.of(request.getDirectory());
         requireOutsideStorageRoot(backups);
         Duration wait = Duration.ofMillis(request.getWaitMillis());
@@ -61,10 +49,8 @@ final class BackupRequest {
             }
             List<FileEntry> files = awaitFiles(pending, null, deadline).files();
             if (files.isEmpty() && !request.getPrefix().isEmpty()) {
-                throw new CommandFailure(
-                        ExitCode.NOT_FOUND,
-                        "This node has no file whose path begins with '" + request.getPrefix()
-                                + "', so no backup was made: 'ls' lists the registered files");
+                throw ExitCode.NOT_FOUND.because("This node has no file whose path begins with '" + request.getPrefix()
+                        + "', so no backup was made: 'ls' lists the registered files");
             }
             warnIfAmbiguous(request.getPrefix(), files);
             BackupWriter writer = new BackupWriter(
@@ -84,7 +70,7 @@ final class BackupRequest {
         }
     }
 
-    private void warnIfAmbiguous(String prefix, List<FileEntry> files) throws DisconnectedException {
+    private void warnIfAmbiguous(String prefix, List<FileEntry> files) throws IOException {
         FileEntry beside = files.stream()
                 .filter(file -> Backup.isBeside(prefix, file.path().value()))
                 .findFirst()
@@ -102,8 +88,7 @@ final class BackupRequest {
         } catch (AccessDeniedException | FileAlreadyExistsException e) {
             throw e;
         } catch (IOException e) {
-            throw new CommandFailure(
-                    ExitCode.FAILED,
+            throw ExitCode.FAILED.because(
                     "No backup was made in " + backups + ": " + Reasons.of(e)
                             + (Files.isWritable(backups)
                                     ? ". The next backup continues this one. If the disk is full, first free space, for example with: fr backup "
@@ -134,11 +119,7 @@ final class BackupRequest {
         @Override
         public View await(@Nullable Path directory)
                 throws IOException, CommandFailure, StorageException, InterruptedException {
-            try {
-                return awaitFiles(pending, directory, deadline);
-            } catch (DisconnectedException e) {
-                throw e.why();
-            }
+            return awaitFiles(pending, directory, deadline);
         }
 
         /** A file that is being replaced is neither published nor kept for a moment. */
@@ -151,8 +132,7 @@ final class BackupRequest {
                     return group.open(entry);
                 } catch (FileNotLocalException e) {
                     if (limit.isOver()) {
-                        throw new CommandFailure(
-                                ExitCode.NOT_WELL,
+                        throw ExitCode.NOT_WELL.because(
                                 entry.path()
                                         + " is damaged or lost on this node, and no member has sent it in time, so no backup was"
                                         + " made: see 'status', then try again, or use another node",
@@ -162,7 +142,7 @@ final class BackupRequest {
                 if (attempt == ATTEMPTS_BEFORE_REPAIR) {
                     repair(entry);
                 }
-                report("waiting for " + entry.path(), 0, 0);
+                conversation.progress("waiting for " + entry.path(), 0, 0, true);
                 conversation.pause();
             }
         }
@@ -174,24 +154,12 @@ final class BackupRequest {
 
         @Override
         public void progress(long doneBytes, long totalBytes) throws IOException {
-            report("backing up", doneBytes, totalBytes);
-        }
-
-        private void report(String task, long doneBytes, long totalBytes) throws IOException {
-            try {
-                conversation.progress(task, doneBytes, totalBytes, true);
-            } catch (DisconnectedException e) {
-                throw e.why();
-            }
+            conversation.progress("backing up", doneBytes, totalBytes, true);
         }
 
         @Override
         public void notice(String sentence) throws IOException {
-            try {
-                conversation.notice(sentence);
-            } catch (DisconnectedException e) {
-                throw e.why();
-            }
+            conversation.notice(sentence);
         }
     }
 
@@ -201,28 +169,25 @@ final class BackupRequest {
             existing = existing.getParent();
         }
         if (existing != null && existing.toRealPath().startsWith(storageRoot.toRealPath())) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "A backup cannot be inside the node's files, " + storageRoot + ": choose a directory outside");
         }
     }
 
     private void requireOwnHistory() throws CommandFailure, StorageException {
         if (group.surplus().files() > 0) {
-            throw new CommandFailure(
-                    ExitCode.NOT_WELL,
+            throw ExitCode.NOT_WELL.because(
                     "This node has files of another history, so its files are no backup of the cluster: see 'status'");
         }
     }
 
     /** Waits until this node has every file of the backup, and links them into {@code directory} unless that is null. */
     private View awaitFiles(PendingView pending, @Nullable Path directory, Deadline deadline)
-            throws CommandFailure, DisconnectedException, InterruptedException, StorageException {
+            throws CommandFailure, IOException, InterruptedException, StorageException {
         View view = ViewRequest.await(pending, directory, deadline, conversation);
         if (view == null) {
             List<FileVersion> lost = group.unavailable(1);
-            throw new CommandFailure(
-                    ExitCode.TIMED_OUT,
+            throw ExitCode.TIMED_OUT.because(
                     lost.isEmpty()
                             ? pending.obstacle() + ", and nothing was written: 'status' shows what is missing."
                                     + " Try again with a longer --wait, or on another node"

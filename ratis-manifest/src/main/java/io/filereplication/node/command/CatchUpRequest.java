@@ -1,6 +1,5 @@
 package io.filereplication.node.command;
 
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.CatchUpProto;
@@ -9,21 +8,15 @@ import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.time.Deadline;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
 
 /** Starts a catch-up scan of the manifest. Optionally waits until no file is missing. */
-final class CatchUpRequest {
+record CatchUpRequest(ReplicatedGroup group, Conversation conversation) {
 
-    private final ReplicatedGroup group;
-
-    CatchUpRequest(ReplicatedGroup group) {
-        this.group = group;
-    }
-
-    DoneProto execute(CatchUpProto request, Conversation conversation)
-            throws DisconnectedException, InterruptedException, CommandFailure {
+    DoneProto execute(CatchUpProto request) throws IOException, InterruptedException, CommandFailure {
         PullerStats before = group.pullStats();
         // A scan that is already running may have passed the relevant entries, so only the next scan counts. The
         // running scan may also have been aborted long ago, which the counters do not show. So another scan is
@@ -47,11 +40,9 @@ final class CatchUpRequest {
                 return Conversation.done(ExitCode.OK, totals(before, now));
             }
             if (deadline.isOver()) {
-                throw new CommandFailure(
-                        ExitCode.TIMED_OUT,
-                        now.get(PullNumber.MISSING) + " files are still missing"
-                                + (scanned ? "" : ", and the scan has not finished")
-                                + ": 'status' shows why. The node continues by itself");
+                throw ExitCode.TIMED_OUT.because(now.get(PullNumber.MISSING) + " files are still missing"
+                        + (scanned ? "" : ", and the scan has not finished")
+                        + ": 'status' shows why. The node continues by itself");
             }
             if (scanned) {
                 conversation.progress("pulling, files missing", now.get(PullNumber.MISSING), 0, false);

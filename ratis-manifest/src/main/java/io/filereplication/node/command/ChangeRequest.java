@@ -13,7 +13,6 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Offer;
@@ -52,19 +51,12 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /** Makes one change of put, restored and deleted files. Optionally waits until other members hold the files too. */
-final class ChangeRequest {
+record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
     /** Maximum time until a deleted file loses its path on this node. */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(10);
 
-    private final ReplicatedGroup group;
-
-    ChangeRequest(ReplicatedGroup group) {
-        this.group = group;
-    }
-
-    DoneProto execute(ChangeProto request, Conversation conversation)
-            throws IOException, StorageException, InterruptedException, CommandFailure, DisconnectedException,
-                    ExecutionException {
+    DoneProto execute(ChangeProto request)
+            throws IOException, StorageException, InterruptedException, CommandFailure, ExecutionException {
         List<FilePath> deletes = paths(request.getDeletesList());
         List<FilePath> restores = new ArrayList<>(paths(request.getRestoresList()));
         Waiting waiting = new Waiting(group, conversation);
@@ -87,7 +79,7 @@ final class ChangeRequest {
             if (present != null && file != null) {
                 replaced.put(path, present);
             } else {
-                file = findDeleted(path, conversation);
+                file = findDeleted(path);
             }
             if (file != null) {
                 restored.add(file);
@@ -109,7 +101,7 @@ final class ChangeRequest {
                 }
                 Set<FilePath> toDelete = new LinkedHashSet<>(there);
                 for (PutProto put : request.getPutsList()) {
-                    if (!put(put, change, toDelete, conversation)) {
+                    if (!put(put, change, toDelete)) {
                         damaged.add(put.getPath());
                         expected.remove(FilePath.ofUtf8(put.getPath().toByteArray()));
                     }
@@ -167,8 +159,8 @@ final class ChangeRequest {
      *
      * @return false if the file comes from a backup and is damaged; the change then does not have the file
      */
-    private boolean put(PutProto put, FileChange change, Set<FilePath> toDelete, Conversation conversation)
-            throws IOException, StorageException, DisconnectedException, InterruptedException {
+    private boolean put(PutProto put, FileChange change, Set<FilePath> toDelete)
+            throws IOException, StorageException, InterruptedException {
         OfferProto offer = conversation.nextUpload().getOffer();
         if (copySame(put, change, toDelete)) {
             conversation.copied(true);
@@ -257,15 +249,13 @@ final class ChangeRequest {
     }
 
     /** Returns the last deleted file of {@code path}, or null if this node keeps none. */
-    private @Nullable DeletedFile findDeleted(FilePath path, Conversation conversation)
-            throws CommandFailure, InterruptedException, DisconnectedException {
+    private @Nullable DeletedFile findDeleted(FilePath path) throws CommandFailure, InterruptedException, IOException {
         Deadline deadline = conversation.deadline(REMOVAL_TIMEOUT);
         while (true) {
             FileEntry present = group.manifest().get(path);
             DeletedFile last = lastDeleted(path);
             if (present != null) {
-                throw new CommandFailure(
-                        ExitCode.REFUSED,
+                throw ExitCode.REFUSED.because(
                         path + " is registered with version " + present.lsn() + ". Nothing was done: "
                                 + (last == null ? "delete it first" : "add --replace") + ", or leave it out");
             }
@@ -293,8 +283,7 @@ final class ChangeRequest {
         FileEntry present = group.manifest().get(path);
         String version = present == null ? "" : present.lsn().toString();
         if (!version.equals(expected)) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
+            throw ExitCode.REFUSED.because(
                     path + (present == null ? " is not registered" : " has version " + version) + ", not "
                             + (expected.isEmpty() ? "absent" : expected)
                             + ". Nothing was done: check the file with 'stat' first");
@@ -323,11 +312,7 @@ final class ChangeRequest {
             position += Math.max(0, bytes);
             // A message for each small file would slow a tree.
             if (bytes > 0 && (conversation.isProgressDue() || position > PrefixDigests.CHUNK_BYTES)) {
-                try {
-                    conversation.progress("putting", position, sizeBytes, true);
-                } catch (DisconnectedException e) {
-                    throw e.why();
-                }
+                conversation.progress("putting", position, sizeBytes, true);
             }
             return bytes;
         }

@@ -7,7 +7,6 @@ import io.filereplication.Sha256;
 import io.filereplication.disk.FileHasher;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestCodec;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Offer;
@@ -30,23 +29,14 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Gives a command what it needs to compare a directory with the registered files: their entries, and the digests of its sources. */
-final class CompareRequest {
+record CompareRequest(ReplicatedGroup group, Path storageRoot, Conversation conversation) {
     /** So many entries of the largest size fit into a message. */
     private static final int PAGE_ENTRIES = 500;
 
     private static final int HASH_BYTES = 256 << 10;
     private static final int PROGRESS_BYTES = 16 << 20;
 
-    private final ReplicatedGroup group;
-    private final File storageRoot;
-
-    CompareRequest(ReplicatedGroup group, Path storageRoot) {
-        this.group = group;
-        this.storageRoot = storageRoot.toFile();
-    }
-
-    DoneProto inventory(InventoryProto request, Conversation conversation)
-            throws CommandFailure, DisconnectedException, InterruptedException {
+    DoneProto inventory(InventoryProto request) throws CommandFailure, IOException, InterruptedException {
         new Waiting(group, conversation).awaitCurrent();
         Manifest manifest = group.manifest();
         List<FileEntry> entries = request.hasPrefix()
@@ -68,7 +58,7 @@ final class CompareRequest {
 
     /** Also stats the file, so that a sync brings back a file that was removed or cut without the node's knowledge. */
     private boolean isLacking(FileEntry entry) throws InterruptedException {
-        File file = new File(storageRoot, entry.path().value());
+        File file = new File(storageRoot.toFile(), entry.path().value());
         boolean isThere = group.members().here(entry.path()).holds(entry.contentLsn())
                 && (entry.sizeBytes() == 0 ? file.isFile() : file.length() == entry.sizeBytes());
         if (isThere) {
@@ -80,7 +70,7 @@ final class CompareRequest {
     }
 
     /** Hashes the offered file. Replies with no content if this node does not see the file. */
-    DoneProto hash(OfferProto offer, Conversation conversation) throws IOException, DisconnectedException {
+    DoneProto hash(OfferProto offer) throws IOException {
         try (FileChannel file = Offer.open(offer)) {
             if (file != null) {
                 AtomicLong done = new AtomicLong();
@@ -95,6 +85,6 @@ final class CompareRequest {
                 conversation.reply(ReplyProto.newBuilder().setContent(content).build());
             }
         }
-        return Conversation.done(ExitCode.OK, Map.of());
+        return Conversation.DONE;
     }
 }

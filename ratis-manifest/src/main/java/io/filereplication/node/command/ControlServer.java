@@ -88,14 +88,14 @@ public final class ControlServer implements AutoCloseable {
     /** Executes commands on {@code group}. The plugin's {@code ControlDirectory} calls this method by its name. */
     public static ControlServer listen(Path path, ReplicatedGroup group, String groupName, Path storageRoot)
             throws CommandFailure, IOException {
-        Requests requests = new Requests(group, groupName, storageRoot);
-        Scheduler scheduler = new ThreadScheduler(requests + "-control", CONNECTIONS + 1);
-        String name = requests + ": control socket " + path;
+        Scheduler scheduler = new ThreadScheduler(group + "-control", CONNECTIONS + 1);
+        Conversation.Handler handler =
+                (request, conversation) -> new Requests(group, groupName, storageRoot, conversation).execute(request);
         return listen(
                 path,
-                name,
+                group + ": control socket " + path,
                 scheduler,
-                connection -> new Conversation(connection, scheduler).serve(requests.toString(), requests::execute));
+                connection -> new Conversation(connection, scheduler).serve(group.toString(), handler));
     }
 
     /**

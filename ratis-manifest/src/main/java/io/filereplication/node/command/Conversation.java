@@ -3,6 +3,7 @@ package io.filereplication.node.command;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
@@ -50,6 +51,9 @@ final class Conversation {
 
     static final int ENTRIES_AT_ONCE = 250;
 
+    /** The last reply to a request that has succeeded, and has no totals. */
+    static final DoneProto DONE = done(ExitCode.OK, Map.of());
+
     private final SocketChannel connection;
     private final MessageChannel channel;
     private final Scheduler scheduler;
@@ -69,9 +73,11 @@ final class Conversation {
     /** Executes the requests of a conversation. */
     @FunctionalInterface
     interface Handler {
-        /** Sends all replies through {@code conversation}, except the last one, which is returned. */
-        DoneProto execute(RequestProto request, Conversation conversation)
-                throws CommandFailure, DisconnectedException, InterruptedException;
+        /**
+         * Sends all replies through {@code conversation}, except the last one, which is returned. A lost connection is a failure like any
+         * other, whose report then fails too.
+         */
+        DoneProto execute(RequestProto request, Conversation conversation) throws CommandFailure, InterruptedException;
     }
 
     /** Handles one request after another, until a request fails or the command closes the connection. {@code node} begins log lines. */
@@ -94,37 +100,22 @@ final class Conversation {
             }
             try {
                 DoneProto done = handler.execute(RequestProto.parseFrom(message), this);
-                send(ReplyProto.newBuilder().setDone(done).build());
+                reply(ReplyProto.newBuilder().setDone(done).build());
             } catch (InvalidProtocolBufferException e) {
-                send(ControlSocket.failure(
+                reply(ControlSocket.failure(
                         ExitCode.FAILED, "The request is invalid: use the command line of the node's build", ""));
                 return;
-            } catch (DisconnectedException e) {
-                throw e.why();
             } catch (CommandFailure e) {
-                send(ControlSocket.failure(e.code(), String.valueOf(e.getMessage()), Failures.trace(e)));
+                reply(ControlSocket.failure(e.code(), String.valueOf(e.getMessage()), Failures.trace(e)));
                 return;
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return;
             } catch (RuntimeException e) {
                 LOG.warn("{}: a command failed", node, e);
-                send(ControlSocket.failure(ExitCode.FAILED, "The node failed: " + Reasons.of(e), Failures.trace(e)));
+                reply(ControlSocket.failure(ExitCode.FAILED, "The node failed: " + Reasons.of(e), Failures.trace(e)));
                 return;
             }
-        }
-    }
-
-    /** The connection is no longer usable. This is never a failure of the node. */
-    static final class DisconnectedException extends Exception {
-        private static final long serialVersionUID = 1L;
-
-        DisconnectedException(IOException why) {
-            super(why);
-        }
-
-        IOException why() {
-            return getCause() instanceof IOException cause ? cause : new IOException(getCause());
         }
     }
 
@@ -137,28 +128,20 @@ final class Conversation {
         return UploadProto.parseFrom(message);
     }
 
-    void reply(ReplyProto reply) throws DisconnectedException {
-        try {
-            send(reply);
-        } catch (IOException e) {
-            throw new DisconnectedException(e);
-        }
+    void reply(ReplyProto reply) throws IOException {
+        send(reply, false);
     }
 
     /**
      * Replies to an offer. The reply for a copied file may wait for the next one, if its offer has arrived. So the reply for the last file never waits:
      * the command must know from then on that the change may have been made.
      */
-    void copied(boolean isCopied) throws DisconnectedException {
-        try {
-            send(ReplyProto.newBuilder().setCopied(isCopied).build(), isCopied && channel.hasInput());
-        } catch (IOException e) {
-            throw new DisconnectedException(e);
-        }
+    void copied(boolean isCopied) throws IOException {
+        send(ReplyProto.newBuilder().setCopied(isCopied).build(), isCopied && channel.hasInput());
     }
 
     /** Sends {@code entries}, a few hundred per message. */
-    void entries(List<FileEntry> entries) throws DisconnectedException {
+    void entries(List<FileEntry> entries) throws IOException {
         for (int from = 0; from < entries.size(); from += ENTRIES_AT_ONCE) {
             EntriesProto.Builder reply = EntriesProto.newBuilder();
             entries.subList(from, Math.min(entries.size(), from + ENTRIES_AT_ONCE))
@@ -168,8 +151,7 @@ final class Conversation {
     }
 
     /** Sends {@code files} with the registered entries of their paths, a few hundred entries per message. */
-    void deleted(Stream<DeletedFile> files, Function<FilePath, @Nullable FileEntry> registered)
-            throws DisconnectedException {
+    void deleted(Stream<DeletedFile> files, Function<FilePath, @Nullable FileEntry> registered) throws IOException {
         for (Iterator<DeletedFile> each = files.iterator(); each.hasNext(); ) {
             DeletedFilesProto.Builder reply = DeletedFilesProto.newBuilder();
             while (each.hasNext() && reply.getFilesCount() < ENTRIES_AT_ONCE) {
@@ -184,7 +166,7 @@ final class Conversation {
         }
     }
 
-    void data(ByteString data) throws DisconnectedException {
+    void data(ByteString data) throws IOException {
         reply(ReplyProto.newBuilder().setData(data).build());
     }
 
@@ -193,7 +175,7 @@ final class Conversation {
         return scheduler.nanoTime() - nextProgressNanos >= 0;
     }
 
-    void progress(String task, long done, long total, boolean bytes) throws DisconnectedException {
+    void progress(String task, long done, long total, boolean bytes) throws IOException {
         nextProgressNanos = scheduler.nanoTime() + PROGRESS_INTERVAL.toNanos();
         reply(ReplyProto.newBuilder()
                 .setProgress(ProgressProto.newBuilder()
@@ -204,14 +186,14 @@ final class Conversation {
                 .build());
     }
 
-    void finding(ByteString path, String outcome) throws DisconnectedException {
+    void finding(ByteString path, String outcome) throws IOException {
         reply(ReplyProto.newBuilder()
                 .setFinding(FindingProto.newBuilder().setPath(path).setOutcome(outcome))
                 .build());
     }
 
     /** Shows a sentence to the user. */
-    void notice(String sentence) throws DisconnectedException {
+    void notice(String sentence) throws IOException {
         reply(ReplyProto.newBuilder().setNotice(sentence).build());
     }
 
@@ -229,10 +211,6 @@ final class Conversation {
                 .setCode(code.number())
                 .putAllTotals(totals)
                 .build();
-    }
-
-    private void send(ReplyProto reply) throws IOException {
-        send(reply, false);
     }
 
     /** Sends {@code reply}. Closes the connection if the command does not read. */
@@ -263,17 +241,9 @@ final class Conversation {
         long deadline = deadlineNanos;
         long left = deadline == NEVER ? NEVER : deadline - scheduler.nanoTime();
         if (left <= 0) {
-            disconnect();
+            Closer.closeQuietly(connection);
         } else if (connection.isOpen()) {
             timer = scheduler.schedule(Duration.ofNanos(Math.min(left, IDLE_TIMEOUT.toNanos())), this::watch);
-        }
-    }
-
-    private void disconnect() {
-        try {
-            connection.close();
-        } catch (IOException e) {
-            LOG.debug("A stalled connection did not close cleanly", e);
         }
     }
 }

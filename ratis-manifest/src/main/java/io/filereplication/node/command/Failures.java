@@ -33,25 +33,22 @@ final class Failures {
         }
         String message = Advice.message(cause);
         if (cause instanceof FileNotRegisteredException) {
-            return new CommandFailure(ExitCode.NOT_FOUND, message + ": 'ls' lists the registered files", cause);
+            return ExitCode.NOT_FOUND.because(message + ": 'ls' lists the registered files", cause);
         }
         if (cause instanceof FileNotLocalException) {
-            return new CommandFailure(
-                    ExitCode.NOT_HERE,
-                    message + ": wait with --wait, or ask a node that has the file ('stat' shows which)",
-                    cause);
+            return ExitCode.NOT_HERE.because(
+                    message + ": wait with --wait, or ask a node that has the file ('stat' shows which)", cause);
         }
         if (cause instanceof ChangeRefusedException refused) {
             return switch (refused.reason()) {
-                case CONFLICT, INVALID -> new CommandFailure(ExitCode.REFUSED, message, cause);
+                case CONFLICT, INVALID -> ExitCode.REFUSED.because(message, cause);
                 case NOT_SENT ->
-                    new CommandFailure(
-                            ExitCode.FAILED, message + ". Nothing was done: check 'status', then try again", cause);
-                case CLOSED, REPLACED -> new CommandFailure(ExitCode.FAILED, message + ". Nothing was done", cause);
+                    ExitCode.FAILED.because(message + ". Nothing was done: check 'status', then try again", cause);
+                case CLOSED, REPLACED -> ExitCode.FAILED.because(message + ". Nothing was done", cause);
             };
         }
         if (cause instanceof TooFewCopiesException) {
-            return new CommandFailure(ExitCode.REFUSED, message, cause);
+            return ExitCode.REFUSED.because(message, cause);
         }
         if (cause instanceof MemberChangeException members) {
             ExitCode code = switch (members.kind()) {
@@ -59,35 +56,32 @@ final class Failures {
                 case NOT_READY -> ExitCode.FAILED;
                 case TIMED_OUT, UNKNOWN -> ExitCode.TIMED_OUT;
             };
-            return new CommandFailure(code, message, cause);
+            return code.because(message, cause);
         }
         if (cause instanceof OutcomeUnknownException) {
-            return new CommandFailure(ExitCode.UNKNOWN, message + ". Check with 'stat' before you try again", cause);
+            return ExitCode.UNKNOWN.because(message + ". Check with 'stat' before you try again", cause);
         }
         if (cause instanceof StorageException disk && disk.kind() == StorageException.Kind.NO_ROOM) {
-            return new CommandFailure(
-                    ExitCode.FAILED,
+            return ExitCode.FAILED.because(
                     Advice.added(Code.DISK_FULL.problem(message + ": free some space on this node"))
                             .sentence(),
                     cause);
         }
         // The message of these two exceptions is only the name of the file.
         if (cause instanceof AccessDeniedException) {
-            return new CommandFailure(
-                    ExitCode.FAILED,
+            return ExitCode.FAILED.because(
                     "The node's user may not use " + cause.getMessage()
                             + ": give that user the permission, or name another place",
                     cause);
         }
         if (cause instanceof FileAlreadyExistsException) {
-            return new CommandFailure(
-                    ExitCode.FAILED, cause.getMessage() + " is in the way: move it away, or name another place", cause);
+            return ExitCode.FAILED.because(
+                    cause.getMessage() + " is in the way: move it away, or name another place", cause);
         }
         if (cause instanceof TimeoutException) {
-            return new CommandFailure(
-                    ExitCode.TIMED_OUT, "The command timed out: 'status' shows what is missing", cause);
+            return ExitCode.TIMED_OUT.because("The command timed out: 'status' shows what is missing", cause);
         }
-        return new CommandFailure(ExitCode.FAILED, message, cause);
+        return ExitCode.FAILED.because(message, cause);
     }
 
     /**
@@ -96,8 +90,7 @@ final class Failures {
      */
     static CommandFailure beforeWork(ExecutionException failure) {
         return failure.getCause() instanceof OutcomeUnknownException
-                ? new CommandFailure(
-                        ExitCode.FAILED,
+                ? ExitCode.FAILED.because(
                         "No majority of the voters answered in time. Nothing was done: check 'status', then try again",
                         failure)
                 : of(failure);

@@ -7,7 +7,6 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.View;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
@@ -31,52 +30,40 @@ import java.util.concurrent.TimeoutException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Sends the verified bytes of a file, or of a directory. Waits if this node must fetch them first. */
-final class GetRequest {
+record GetRequest(ReplicatedGroup group, Conversation conversation) {
     private static final Duration QUORUM_TIMEOUT = Duration.ofSeconds(10);
 
-    private final ReplicatedGroup group;
-
-    GetRequest(ReplicatedGroup group) {
-        this.group = group;
-    }
-
-    DoneProto execute(GetProto request, Conversation conversation)
-            throws IOException, StorageException, DisconnectedException, InterruptedException {
+    DoneProto execute(GetProto request) throws IOException, StorageException, InterruptedException {
         FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
-        try (OpenFile file = open(path, () -> group.files().open(path), deadline, conversation)) {
-            send(file, conversation);
+        try (OpenFile file = open(path, () -> group.files().open(path), deadline)) {
+            send(file);
         }
-        return Conversation.done(ExitCode.OK, Map.of());
+        return Conversation.DONE;
     }
 
     /** Sends the files of one log index that the command selects. They stay pinned meanwhile, so writers need not pause. */
-    DoneProto tree(TreeProto request, Conversation conversation)
-            throws IOException, StorageException, DisconnectedException, InterruptedException, CommandFailure {
+    DoneProto tree(TreeProto request) throws IOException, StorageException, InterruptedException, CommandFailure {
         Duration wait = Duration.ofMillis(request.getWaitMillis());
-        awaitCurrent(conversation);
+        awaitCurrent();
         try (PendingView pending = ViewRequest.begin(group, request.getPrefix())) {
             View view = ViewRequest.await(pending, null, conversation.deadline(wait), conversation);
             if (view == null) {
-                throw new CommandFailure(
-                        ExitCode.NOT_HERE,
+                throw ExitCode.NOT_HERE.because(
                         pending.obstacle() + ", so nothing was copied: see 'status', or give a longer --wait");
             }
             List<FileEntry> files = view.files();
             conversation.progress(
                     "getting", 0, files.stream().mapToLong(FileEntry::sizeBytes).sum(), true);
             for (int from = 0; from < files.size(); from += Conversation.ENTRIES_AT_ONCE) {
-                sendPage(
-                        files.subList(from, Math.min(files.size(), from + Conversation.ENTRIES_AT_ONCE)),
-                        wait,
-                        conversation);
+                sendPage(files.subList(from, Math.min(files.size(), from + Conversation.ENTRIES_AT_ONCE)), wait);
             }
             return Conversation.done(ExitCode.OK, Map.of("log_index", view.logIndex(), "excluded", view.excluded()));
         }
     }
 
     /** A copy includes the changes that other nodes have just acknowledged. Without a quorum, it rescues what this node has. */
-    private void awaitCurrent(Conversation conversation) throws DisconnectedException, InterruptedException {
+    private void awaitCurrent() throws IOException, InterruptedException {
         try {
             Void unused = group.files().awaitCurrent().get(QUORUM_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException | TimeoutException e) {
@@ -85,8 +72,8 @@ final class GetRequest {
         }
     }
 
-    private void sendPage(List<FileEntry> page, Duration wait, Conversation conversation)
-            throws IOException, StorageException, DisconnectedException, InterruptedException {
+    private void sendPage(List<FileEntry> page, Duration wait)
+            throws IOException, StorageException, InterruptedException {
         conversation.entries(page);
         ByteString wanted = ByteString.EMPTY;
         while (wanted.isEmpty()) {
@@ -99,9 +86,8 @@ final class GetRequest {
         for (int i = 0; i < page.size(); i++) {
             FileEntry entry = page.get(i);
             if (wanted.byteAt(i) != 0) {
-                try (OpenFile file =
-                        open(entry.path(), () -> group.open(entry), conversation.deadline(wait), conversation)) {
-                    send(file, conversation);
+                try (OpenFile file = open(entry.path(), () -> group.open(entry), conversation.deadline(wait))) {
+                    send(file);
                 }
             }
         }
@@ -113,8 +99,8 @@ final class GetRequest {
         OpenFile open() throws IOException, StorageException;
     }
 
-    private static OpenFile open(FilePath path, Attempt attempt, Deadline deadline, Conversation conversation)
-            throws IOException, StorageException, DisconnectedException, InterruptedException {
+    private OpenFile open(FilePath path, Attempt attempt, Deadline deadline)
+            throws IOException, StorageException, InterruptedException {
         while (true) {
             try {
                 return attempt.open();
@@ -128,8 +114,7 @@ final class GetRequest {
         }
     }
 
-    private static void send(OpenFile file, Conversation conversation)
-            throws StorageException, DisconnectedException, EOFException {
+    private void send(OpenFile file) throws StorageException, IOException {
         conversation.reply(ReplyProto.newBuilder()
                 .setContent(ContentProto.newBuilder()
                         .setSizeBytes(file.sizeBytes())

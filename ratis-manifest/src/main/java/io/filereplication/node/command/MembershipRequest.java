@@ -1,6 +1,5 @@
 package io.filereplication.node.command;
 
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.JoinProto;
@@ -8,6 +7,7 @@ import io.filereplication.node.control.proto.ControlProtocol.LeaveProto;
 import io.filereplication.plugin.MemberChange;
 import io.filereplication.plugin.MemberChangeException;
 import io.filereplication.plugin.ReplicatedGroup;
+import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.List;
@@ -18,35 +18,23 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 
 /** Adds or removes one member of the group. */
-final class MembershipRequest {
-    private final ReplicatedGroup group;
-
-    MembershipRequest(ReplicatedGroup group) {
-        this.group = group;
-    }
+record MembershipRequest(ReplicatedGroup group, Conversation conversation) {
 
     /** Adds a node that was started with {@code --join}. The node is a member when this method returns. */
-    DoneProto add(JoinProto request, RaftPeerRole role, Conversation conversation)
-            throws DisconnectedException, MemberChangeException, InterruptedException {
+    DoneProto add(JoinProto request, RaftPeerRole role) throws IOException, InterruptedException {
         RaftPeer joining = RaftPeer.newBuilder()
                 .setId(request.getId())
                 .setStartupRole(role)
                 .setAddress(request.getAddress())
                 .setDataStreamAddress(request.getDataStreamAddress())
                 .build();
-        return execute(
-                change -> change.add(joining, Duration.ofMillis(request.getWaitMillis())),
-                request.getForce(),
-                conversation);
+        return execute(change -> change.add(joining, Duration.ofMillis(request.getWaitMillis())), request.getForce());
     }
 
-    DoneProto remove(LeaveProto request, Conversation conversation)
-            throws DisconnectedException, MemberChangeException, InterruptedException {
+    DoneProto remove(LeaveProto request) throws IOException, InterruptedException {
         RaftPeerId leaving = RaftPeerId.valueOf(request.getId());
         return execute(
-                change -> change.remove(leaving, Duration.ofMillis(request.getWaitMillis())),
-                request.getForce(),
-                conversation);
+                change -> change.remove(leaving, Duration.ofMillis(request.getWaitMillis())), request.getForce());
     }
 
     /** Returns the voters after the change. */
@@ -55,20 +43,19 @@ final class MembershipRequest {
         List<RaftPeer> on(MemberChange change) throws MemberChangeException, InterruptedException;
     }
 
-    private DoneProto execute(Action action, boolean isForced, Conversation conversation)
-            throws DisconnectedException, MemberChangeException, InterruptedException {
+    private DoneProto execute(Action action, boolean isForced) throws IOException, InterruptedException {
         MemberChange change = group.changeMembers().whileWaiting(reason -> {
             try {
                 conversation.progress(reason, 0, 0, false);
-            } catch (DisconnectedException e) {
-                throw new UncheckedIOException(e.why());
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
             }
         });
         try {
             List<RaftPeer> voters = action.on(isForced ? change.force() : change);
             return Conversation.done(ExitCode.OK, Map.of("members", (long) voters.size()));
         } catch (UncheckedIOException e) {
-            throw new DisconnectedException(Objects.requireNonNull(e.getCause()));
+            throw Objects.requireNonNull(e.getCause());
         }
     }
 }

@@ -4,13 +4,13 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.StorageException;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.RegisterProto;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.store.LocalFiles.Unregistrable;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -21,18 +21,12 @@ import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Registers files that already lie below the storage root. */
-final class RegisterRequest {
+record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
     /** Maximum number of links and other objects to list. */
     private static final int MAX_NAMED = 10_000;
 
-    private final ReplicatedGroup group;
-
-    RegisterRequest(ReplicatedGroup group) {
-        this.group = group;
-    }
-
-    DoneProto execute(RegisterProto request, Conversation conversation)
-            throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+    DoneProto execute(RegisterProto request)
+            throws IOException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         Attributes attributes = Attributes.of(request.getAttributesMap());
         Waiting waiting = new Waiting(group, conversation);
         waiting.awaitCurrent();

@@ -8,7 +8,6 @@ import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.TrashRequests;
 import io.filereplication.disk.Names;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Place;
@@ -39,72 +38,51 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 
-/** Executes the requests of commands on one group of a node. Thread-safe. Blocks until a request is finished. */
-final class Requests {
-    private final ReplicatedGroup group;
-    private final String groupName;
-    private final Path storageRoot;
-    private final ChangeRequest change;
-    private final GetRequest get;
-    private final VerifyRequest verify;
-    private final CatchUpRequest catchUp;
-    private final MembershipRequest membership;
-    private final ViewRequest view;
-
-    Requests(ReplicatedGroup group, String groupName, Path storageRoot) {
-        this.group = group;
-        this.groupName = groupName;
-        this.storageRoot = storageRoot;
-        this.change = new ChangeRequest(group);
-        this.get = new GetRequest(group);
-        this.verify = new VerifyRequest(group);
-        this.catchUp = new CatchUpRequest(group);
-        this.view = new ViewRequest(group);
-        this.membership = new MembershipRequest(group);
-    }
+/** Executes the requests of one command on one group of a node. Blocks until a request is finished. */
+record Requests(ReplicatedGroup group, String groupName, Path storageRoot, Conversation conversation) {
 
     /** Executes {@code request}. Sends all replies through {@code conversation}, except the last one, which is returned. */
-    DoneProto execute(RequestProto request, Conversation conversation)
-            throws CommandFailure, DisconnectedException, InterruptedException {
+    DoneProto execute(RequestProto request) throws CommandFailure, InterruptedException {
         if (hasUnknownField(request)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The node does not know that command or one of its options: use the command line of its build");
         }
         try {
             return switch (request.getCommandCase()) {
-                case CHANGE -> change.execute(request.getChange(), conversation);
-                case REGISTER -> new RegisterRequest(group).execute(request.getRegister(), conversation);
+                case CHANGE -> new ChangeRequest(group, conversation).execute(request.getChange());
+                case REGISTER -> new RegisterRequest(group, conversation).execute(request.getRegister());
                 case BACKUP -> new BackupRequest(group, storageRoot, conversation).execute(request.getBackup());
                 case PLACE ->
                     Conversation.done(ExitCode.OK, Map.of("same", Place.isSameHere(request.getPlace()) ? 1L : 0L));
                 case VERSIONS -> new RestoreRequests(group, conversation).versions(request.getVersions());
                 case LACKING -> new RestoreRequests(group, conversation).lacking(request.getLacking());
-                case RESTORE_BACKUP -> change.execute(request.getRestoreBackup(), conversation);
-                case COPY -> change.execute(request.getCopy(), conversation);
+                case RESTORE_BACKUP -> new ChangeRequest(group, conversation).execute(request.getRestoreBackup());
+                case COPY -> new ChangeRequest(group, conversation).execute(request.getCopy());
                 case INVENTORY ->
-                    new CompareRequest(group, storageRoot).inventory(request.getInventory(), conversation);
-                case HASH -> new CompareRequest(group, storageRoot).hash(request.getHash(), conversation);
-                case EMPTY_TRASH -> emptyTrash(request.getEmptyTrash(), conversation);
+                    new CompareRequest(group, storageRoot, conversation).inventory(request.getInventory());
+                case HASH -> new CompareRequest(group, storageRoot, conversation).hash(request.getHash());
+                case EMPTY_TRASH -> emptyTrash(request.getEmptyTrash());
                 case LOSS -> loss(request.getLoss());
-                case GET -> get.execute(request.getGet(), conversation);
-                case GET_TREE -> get.tree(request.getGetTree(), conversation);
-                case LIST -> list(request.getList(), conversation);
-                case HOLDERS -> holders(request.getHolders(), conversation);
-                case STATUS -> status(request.getStatus(), conversation);
-                case VERIFY -> verify.execute(request.getVerify(), conversation);
-                case CATCH_UP -> catchUp.execute(request.getCatchUp(), conversation);
-                case ADD_MEMBER -> membership.add(request.getAddMember(), RaftPeerRole.FOLLOWER, conversation);
-                case ADD_LISTENER -> membership.add(request.getAddListener(), RaftPeerRole.LISTENER, conversation);
-                case REMOVE_MEMBER -> membership.remove(request.getRemoveMember(), conversation);
-                case VIEW -> view.execute(request.getView(), conversation);
-                case DELETED -> deleted(request.getDeleted().getPrefix(), conversation);
+                case GET -> new GetRequest(group, conversation).execute(request.getGet());
+                case GET_TREE -> new GetRequest(group, conversation).tree(request.getGetTree());
+                case LIST -> list(request.getList());
+                case HOLDERS -> holders(request.getHolders());
+                case STATUS -> status(request.getStatus());
+                case VERIFY -> new VerifyRequest(group, conversation, request.getVerify()).execute();
+                case CATCH_UP -> new CatchUpRequest(group, conversation).execute(request.getCatchUp());
+                case ADD_MEMBER ->
+                    new MembershipRequest(group, conversation).add(request.getAddMember(), RaftPeerRole.FOLLOWER);
+                case ADD_LISTENER ->
+                    new MembershipRequest(group, conversation).add(request.getAddListener(), RaftPeerRole.LISTENER);
+                case REMOVE_MEMBER -> new MembershipRequest(group, conversation).remove(request.getRemoveMember());
+                case VIEW -> new ViewRequest(group).execute(request.getView(), conversation);
+                case DELETED -> deleted(request.getDeleted().getPrefix());
                 case ENABLE_FORMAT ->
                     Conversation.done(ExitCode.OK, Map.of("format", (long) group.enableNewestFormat()));
-                case COMMAND_NOT_SET -> throw new CommandFailure(ExitCode.USAGE, "The request has no command");
+                case COMMAND_NOT_SET -> throw ExitCode.USAGE.because("The request has no command");
             };
         } catch (IllegalArgumentException e) {
-            throw new CommandFailure(ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+            throw ExitCode.USAGE.because(String.valueOf(e.getMessage()), e);
         } catch (IOException | StorageException | ExecutionException e) {
             throw Failures.of(e);
         }
@@ -118,7 +96,7 @@ final class Requests {
                         .anyMatch(value -> value instanceof Message inside && hasUnknownField(inside));
     }
 
-    private DoneProto list(ListProto request, Conversation conversation) throws DisconnectedException {
+    private DoneProto list(ListProto request) throws IOException {
         if (!request.getPath().isEmpty()) {
             FileEntry entry =
                     group.files().get(FilePath.ofUtf8(request.getPath().toByteArray()));
@@ -129,16 +107,15 @@ final class Requests {
                     : FilePath.ofUtf8(request.getAfter().toByteArray());
             conversation.entries(group.manifest().page(request.getPrefix(), after, request.getLimit()));
         }
-        return Conversation.done(ExitCode.OK, Map.of());
+        return Conversation.DONE;
     }
 
-    private DoneProto deleted(String prefix, Conversation conversation) throws DisconnectedException {
+    private DoneProto deleted(String prefix) throws IOException {
         conversation.deleted(((LocalFileReplication) group.files()).streamDeleted(prefix), group.manifest()::get);
-        return Conversation.done(ExitCode.OK, Map.of());
+        return Conversation.DONE;
     }
 
-    private DoneProto emptyTrash(String path, Conversation conversation)
-            throws DisconnectedException, InterruptedException {
+    private DoneProto emptyTrash(String path) throws IOException, InterruptedException {
         TrashRequests.Call call = ((LocalFileReplication) group.files()).beginEmptying(path);
         List<EmptiedTrash> results = call.poll();
         while (results == null) {
@@ -173,51 +150,42 @@ final class Requests {
                 Map.of("files", counted.getCount(), "counted_bytes", counted.getSum(), "max_bytes", maxBytes));
     }
 
-    private DoneProto status(MembersProto request, Conversation conversation)
-            throws DisconnectedException, ExecutionException, InterruptedException {
+    private DoneProto status(MembersProto request) throws IOException, ExecutionException, InterruptedException {
         if (request.getWaitMillis() == 0) {
             reply(
                     group.members().here().id(),
                     new MemberAnswer.Answered<>(group.members().here()),
-                    StatusMessages::encode,
-                    conversation);
+                    StatusMessages::encode);
         } else {
             replyAll(
                     group.members()
                             .nodes(Duration.ofMillis(request.getWaitMillis()))
                             .get(),
-                    StatusMessages::encode,
-                    conversation);
+                    StatusMessages::encode);
         }
-        return Conversation.done(ExitCode.OK, Map.of()).toBuilder()
+        return Conversation.DONE.toBuilder()
                 .setGroup(groupName)
                 .setGroupId(group.id().getUuid().toString())
                 .build();
     }
 
-    private DoneProto holders(MembersProto request, Conversation conversation)
-            throws DisconnectedException, ExecutionException, InterruptedException {
+    private DoneProto holders(MembersProto request) throws IOException, ExecutionException, InterruptedException {
         FilePath path = FilePath.ofUtf8(request.getPath().toByteArray());
         replyAll(
                 group.members()
                         .file(path, Duration.ofMillis(request.getWaitMillis()))
                         .get(),
-                StatusMessages::encode,
-                conversation);
-        return Conversation.done(ExitCode.OK, Map.of());
+                StatusMessages::encode);
+        return Conversation.DONE;
     }
 
-    private static <T> void replyAll(
-            Map<NodeId, MemberAnswer<T>> results, Function<T, ByteString> encode, Conversation conversation)
-            throws DisconnectedException {
+    private <T> void replyAll(Map<NodeId, MemberAnswer<T>> results, Function<T, ByteString> encode) throws IOException {
         for (Map.Entry<NodeId, MemberAnswer<T>> result : results.entrySet()) {
-            reply(result.getKey(), result.getValue(), encode, conversation);
+            reply(result.getKey(), result.getValue(), encode);
         }
     }
 
-    private static <T> void reply(
-            NodeId member, MemberAnswer<T> result, Function<T, ByteString> encode, Conversation conversation)
-            throws DisconnectedException {
+    private <T> void reply(NodeId member, MemberAnswer<T> result, Function<T, ByteString> encode) throws IOException {
         MemberProto.Builder reply = MemberProto.newBuilder().setId(member.value());
         if (result instanceof MemberAnswer.Answered<T> answered) {
             reply.setStatus(encode.apply(answered.said()));
@@ -225,11 +193,5 @@ final class Requests {
             reply.setReason(silent.reason());
         }
         conversation.reply(ReplyProto.newBuilder().setMember(reply).build());
-    }
-
-    /** The prefix of log lines and of thread names. */
-    @Override
-    public String toString() {
-        return group.toString();
     }
 }

@@ -5,31 +5,23 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.Removals;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.PathsProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import io.filereplication.plugin.ReplicatedGroup;
+import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /** Answers the requests with which {@code restore} finds out what to restore. {@link ChangeRequest} then makes the change. */
-final class RestoreRequests {
-
-    private final ReplicatedGroup group;
-    private final Conversation conversation;
-
-    RestoreRequests(ReplicatedGroup group, Conversation conversation) {
-        this.group = group;
-        this.conversation = conversation;
-    }
+record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
 
     /** Hashes this node's copy of each file, and names those that are not intact. */
-    DoneProto lacking(PathsProto request) throws CommandFailure, DisconnectedException, InterruptedException {
+    DoneProto lacking(PathsProto request) throws CommandFailure, IOException, InterruptedException {
         new Waiting(group, conversation).awaitCurrent();
         int done = 0;
         for (ByteString path : request.getPathsList()) {
@@ -49,7 +41,7 @@ final class RestoreRequests {
                                 "history_low", history.getLeastSignificantBits()));
     }
 
-    DoneProto versions(VersionsProto request) throws CommandFailure, DisconnectedException, InterruptedException {
+    DoneProto versions(VersionsProto request) throws CommandFailure, IOException, InterruptedException {
         String prefix = request.getPrefix();
         if (request.getRestoredCount() > 0) {
             new Waiting(group, conversation).awaitCurrent();
@@ -57,11 +49,11 @@ final class RestoreRequests {
             prefix = commonPrefix(request.getRestoredList());
         }
         conversation.deleted(((LocalFileReplication) group.files()).streamVersions(prefix), group.manifest()::get);
-        return Conversation.done(ExitCode.OK, Map.of());
+        return Conversation.DONE;
     }
 
     /** A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced it. */
-    private void awaitRemovals(List<String> restored) throws DisconnectedException, InterruptedException {
+    private void awaitRemovals(List<String> restored) throws IOException, InterruptedException {
         Removals removals = ((LocalFileReplication) group.files()).removals(restored);
         while (!removals.isOver()) {
             conversation.progress("waiting for deletes", 0, 0, false);

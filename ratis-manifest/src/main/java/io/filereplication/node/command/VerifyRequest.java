@@ -5,7 +5,6 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
 import io.filereplication.StorageException;
 import io.filereplication.manifest.Manifest;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -15,6 +14,7 @@ import io.filereplication.status.FileStatus;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.time.Deadline;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -28,7 +28,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
  * Verifies the registered files on this node's disk, one at a time. Pulls damaged and missing files again, waits for them, and
- * reports unregistered files. Removes nothing.
+ * reports unregistered files. Removes nothing. Used once.
  */
 final class VerifyRequest {
     private static final int PAGE = 256;
@@ -39,25 +39,36 @@ final class VerifyRequest {
     private static final int MAX_UNREGISTERED = 10_000;
 
     private final ReplicatedGroup group;
+    private final VerifyProto request;
+    private final Conversation conversation;
+    private final Queue<FileEntry> repairs = new ArrayDeque<>();
+    private long files;
+    private long bytes;
+    private long whole;
+    private long missing;
+    private long damaged;
+    private long repaired;
+    private long beyond;
+    private long unregistered;
 
-    VerifyRequest(ReplicatedGroup group) {
+    VerifyRequest(ReplicatedGroup group, Conversation conversation, VerifyProto request) {
         this.group = group;
+        this.conversation = conversation;
+        this.request = request;
     }
 
-    DoneProto execute(VerifyProto request, Conversation conversation)
-            throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+    DoneProto execute() throws IOException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         if (request.getAccept()) {
-            accept(request.getPrefix(), request.getForce(), conversation);
+            accept(request.getPrefix(), request.getForce());
         }
-        Pass pass = new Pass(request, conversation);
-        pass.hash();
-        pass.findUnregistered();
-        pass.awaitRepairs();
-        return pass.result();
+        hash();
+        findUnregistered();
+        awaitRepairs();
+        return result();
     }
 
-    private void accept(String prefix, boolean force, Conversation conversation)
-            throws DisconnectedException, InterruptedException, ExecutionException, StorageException, CommandFailure {
+    private void accept(String prefix, boolean force)
+            throws IOException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         group.files().awaitCurrent().get();
         Surplus surplus = group.surplus();
         if (!prefix.isEmpty()
@@ -65,18 +76,14 @@ final class VerifyRequest {
                                 .filter(path -> path.startsWith(prefix))
                                 .count()
                         < surplus.files()) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    "--accept is for all files, not only for '" + prefix + "', and would delete " + sentence(surplus)
-                            + ". Nothing was done: leave out the prefix or --accept");
+            throw ExitCode.REFUSED.because("--accept is for all files, not only for '" + prefix + "', and would delete "
+                    + sentence(surplus) + ". Nothing was done: leave out the prefix or --accept");
         }
         if (!surplus.areRestorable() && !force) {
-            throw new CommandFailure(
-                    ExitCode.REFUSED,
-                    "This would delete " + sentence(surplus)
-                            + ". They do not all fit into the trash, so 'restore' could not bring all of them back."
-                            + " Nothing was done: register the files that you need first, where they are or with 'put',"
-                            + " or add --force");
+            throw ExitCode.REFUSED.because("This would delete " + sentence(surplus)
+                    + ". They do not all fit into the trash, so 'restore' could not bring all of them back."
+                    + " Nothing was done: register the files that you need first, where they are or with 'put',"
+                    + " or add --force");
         }
         if (surplus.files() > 0) {
             conversation.notice("Deletes " + sentence(surplus)
@@ -96,140 +103,120 @@ final class VerifyRequest {
                 + (others > 0 ? " and " + others + " others" : "");
     }
 
-    /** A single verification. */
-    private final class Pass {
-        private final VerifyProto request;
-        private final Conversation conversation;
-        private final Queue<FileEntry> repairs = new ArrayDeque<>();
-        private long files;
-        private long bytes;
-        private long whole;
-        private long missing;
-        private long damaged;
-        private long repaired;
-        private long beyond;
-        private long unregistered;
-
-        Pass(VerifyProto request, Conversation conversation) {
-            this.request = request;
-            this.conversation = conversation;
+    private void hash() throws IOException, InterruptedException {
+        Manifest manifest = group.manifest();
+        boolean all = request.getPrefix().isEmpty();
+        long total = all ? manifest.bytes() : 0;
+        String prefix = request.getPrefix();
+        hash(prefix, total);
+        if (FilePath.HIDDEN_PREFIX.startsWith(prefix) && !FilePath.HIDDEN_PREFIX.equals(prefix)) {
+            hash(FilePath.HIDDEN_PREFIX, total);
         }
+        conversation.progress("verifying", bytes, bytes, true);
+    }
 
-        void hash() throws DisconnectedException, InterruptedException {
-            Manifest manifest = group.manifest();
-            boolean all = request.getPrefix().isEmpty();
-            long total = all ? manifest.bytes() : 0;
-            String prefix = request.getPrefix();
-            hash(prefix, total);
-            if (FilePath.HIDDEN_PREFIX.startsWith(prefix) && !FilePath.HIDDEN_PREFIX.equals(prefix)) {
-                hash(FilePath.HIDDEN_PREFIX, total);
+    private void hash(String prefix, long total) throws IOException, InterruptedException {
+        FilePath after = null;
+        for (List<FileEntry> page = group.files().list(prefix, null, PAGE);
+                !page.isEmpty();
+                page = group.files().list(prefix, after, PAGE)) {
+            for (FileEntry entry : page) {
+                conversation.progress("verifying", bytes, total, true);
+                take(entry, group.files().verify(entry, request.getBytesPerSecond()));
+                after = entry.path();
             }
-            conversation.progress("verifying", bytes, bytes, true);
         }
+    }
 
-        private void hash(String prefix, long total) throws DisconnectedException, InterruptedException {
-            FilePath after = null;
-            for (List<FileEntry> page = group.files().list(prefix, null, PAGE);
-                    !page.isEmpty();
-                    page = group.files().list(prefix, after, PAGE)) {
-                for (FileEntry entry : page) {
-                    conversation.progress("verifying", bytes, total, true);
-                    take(entry, group.files().verify(entry, request.getBytesPerSecond()));
-                    after = entry.path();
+    private void take(FileEntry entry, Verified found) throws IOException {
+        files++;
+        bytes += entry.sizeBytes();
+        switch (found) {
+            case WHOLE -> whole++;
+            case REPLACED, UNWANTED -> files--; // nothing to report
+            case MISSING -> {
+                missing++;
+                repair(entry, "missing");
+            }
+            case DAMAGED -> {
+                damaged++;
+                repair(entry, "damaged");
+            }
+        }
+    }
+
+    private void repair(FileEntry entry, String outcome) throws IOException {
+        conversation.finding(utf8(entry.path()), outcome);
+        if (repairs.size() < MAX_REPAIRS) {
+            repairs.add(entry);
+        } else {
+            beyond++;
+        }
+    }
+
+    private void findUnregistered() throws StorageException, IOException {
+        List<FilePath> named = new ArrayList<>();
+        group.files().unregistered(request.getPrefix(), path -> {
+            unregistered++;
+            if (named.size() < MAX_UNREGISTERED) {
+                named.add(path);
+            }
+        });
+        for (FilePath path : named) {
+            conversation.finding(utf8(path), "unregistered");
+        }
+        List<Unregistrable> passed = new ArrayList<>();
+        group.unregistrable(request.getPrefix(), object -> {
+            if (object.isFile() && passed.size() < MAX_UNREGISTERED) {
+                passed.add(object);
+            }
+        });
+        for (Unregistrable object : passed) {
+            conversation.finding(ByteString.copyFromUtf8(object.name()), object.reason());
+        }
+    }
+
+    private void awaitRepairs() throws IOException, InterruptedException {
+        long wanted = repairs.size();
+        Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
+        while (true) {
+            for (int i = repairs.size(); i > 0; i--) {
+                FileEntry entry = repairs.remove();
+                if (isSettled(entry)) {
+                    repaired++;
+                } else {
+                    repairs.add(entry);
                 }
             }
-        }
-
-        private void take(FileEntry entry, Verified found) throws DisconnectedException {
-            files++;
-            bytes += entry.sizeBytes();
-            switch (found) {
-                case WHOLE -> whole++;
-                case REPLACED, UNWANTED -> files--; // nothing to report
-                case MISSING -> {
-                    missing++;
-                    repair(entry, "missing");
-                }
-                case DAMAGED -> {
-                    damaged++;
-                    repair(entry, "damaged");
-                }
+            if (repairs.isEmpty() || deadline.isOver()) {
+                break;
             }
+            conversation.progress("repairing", repaired, wanted, false);
+            conversation.pause();
         }
+        for (FileEntry entry : repairs) {
+            conversation.finding(utf8(entry.path()), "not repaired yet");
+        }
+    }
 
-        private void repair(FileEntry entry, String outcome) throws DisconnectedException {
-            conversation.finding(utf8(entry.path()), outcome);
-            if (repairs.size() < MAX_REPAIRS) {
-                repairs.add(entry);
-            } else {
-                beyond++;
-            }
-        }
+    /** Returns true if the file is on this node again, or its entry was replaced or deleted. */
+    private boolean isSettled(FileEntry entry) {
+        FileStatus now = group.members().here(entry.path());
+        return now.holds(entry.contentLsn()) || !entry.contentLsn().equals(now.registered());
+    }
 
-        void findUnregistered() throws StorageException, DisconnectedException {
-            List<FilePath> named = new ArrayList<>();
-            group.files().unregistered(request.getPrefix(), path -> {
-                unregistered++;
-                if (named.size() < MAX_UNREGISTERED) {
-                    named.add(path);
-                }
-            });
-            for (FilePath path : named) {
-                conversation.finding(utf8(path), "unregistered");
-            }
-            List<Unregistrable> passed = new ArrayList<>();
-            group.unregistrable(request.getPrefix(), object -> {
-                if (object.isFile() && passed.size() < MAX_UNREGISTERED) {
-                    passed.add(object);
-                }
-            });
-            for (Unregistrable object : passed) {
-                conversation.finding(ByteString.copyFromUtf8(object.name()), object.reason());
-            }
-        }
-
-        void awaitRepairs() throws DisconnectedException, InterruptedException {
-            long wanted = repairs.size();
-            Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
-            while (true) {
-                for (int i = repairs.size(); i > 0; i--) {
-                    FileEntry entry = repairs.remove();
-                    if (isSettled(entry)) {
-                        repaired++;
-                    } else {
-                        repairs.add(entry);
-                    }
-                }
-                if (repairs.isEmpty() || deadline.isOver()) {
-                    break;
-                }
-                conversation.progress("repairing", repaired, wanted, false);
-                conversation.pause();
-            }
-            for (FileEntry entry : repairs) {
-                conversation.finding(utf8(entry.path()), "not repaired yet");
-            }
-        }
-
-        /** Returns true if the file is on this node again, or its entry was replaced or deleted. */
-        private boolean isSettled(FileEntry entry) {
-            FileStatus now = group.members().here(entry.path());
-            return now.holds(entry.contentLsn()) || !entry.contentLsn().equals(now.registered());
-        }
-
-        DoneProto result() {
-            long remaining = repairs.size() + beyond;
-            Map<String, Long> totals = new LinkedHashMap<>();
-            totals.put("files", files);
-            totals.put("bytes", bytes);
-            totals.put("whole", whole);
-            totals.put("missing", missing);
-            totals.put("damaged", damaged);
-            totals.put("repaired", repaired);
-            totals.put("remaining", remaining);
-            totals.put("unregistered", unregistered);
-            return Conversation.done(remaining == 0 ? ExitCode.OK : ExitCode.NOT_WELL, totals);
-        }
+    private DoneProto result() {
+        long remaining = repairs.size() + beyond;
+        Map<String, Long> totals = new LinkedHashMap<>();
+        totals.put("files", files);
+        totals.put("bytes", bytes);
+        totals.put("whole", whole);
+        totals.put("missing", missing);
+        totals.put("damaged", damaged);
+        totals.put("repaired", repaired);
+        totals.put("remaining", remaining);
+        totals.put("unregistered", unregistered);
+        return Conversation.done(remaining == 0 ? ExitCode.OK : ExitCode.NOT_WELL, totals);
     }
 
     private static ByteString utf8(FilePath path) {

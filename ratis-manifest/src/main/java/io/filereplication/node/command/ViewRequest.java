@@ -3,7 +3,6 @@ package io.filereplication.node.command;
 import io.filereplication.FileReplication.View;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -12,6 +11,7 @@ import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Deadline;
 import io.filereplication.view.PendingView;
 import io.filereplication.view.ViewLoop.Made;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
@@ -27,7 +27,7 @@ final class ViewRequest {
     }
 
     DoneProto execute(ViewProto request, Conversation conversation)
-            throws StorageException, DisconnectedException, InterruptedException, CommandFailure {
+            throws StorageException, IOException, InterruptedException, CommandFailure {
         Deadline deadline = conversation.deadline(Duration.ofMillis(request.getWaitMillis()));
         // Read before the view is made: if files change in between, the next request makes a new view.
         long last = group.files().lastSwitch();
@@ -71,7 +71,7 @@ final class ViewRequest {
     /** Polls until all files are here. Returns null after the deadline. */
     static @Nullable View await(
             PendingView pending, @Nullable Path directory, Deadline deadline, Conversation conversation)
-            throws StorageException, DisconnectedException, InterruptedException {
+            throws StorageException, IOException, InterruptedException {
         return await(() -> pending.poll(directory), deadline, conversation);
     }
 
@@ -81,7 +81,7 @@ final class ViewRequest {
     }
 
     private static <T> @Nullable T await(Poll<T> pending, Deadline deadline, Conversation conversation)
-            throws StorageException, DisconnectedException, InterruptedException {
+            throws StorageException, IOException, InterruptedException {
         T view = pending.poll();
         while (view == null && !deadline.isOver()) {
             conversation.progress("waiting until the node has all files", 0, 0, false);

@@ -2,7 +2,6 @@ package io.filereplication.node.command;
 
 import io.filereplication.NodeId;
 import io.filereplication.Problem.Code;
-import io.filereplication.node.command.Conversation.DisconnectedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.status.GroupOverview;
@@ -10,6 +9,7 @@ import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.WriteOutlook;
 import io.filereplication.time.Deadline;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -42,11 +42,11 @@ final class Waiting {
     /** Returns the number of finished steps, and may report it as progress. */
     @FunctionalInterface
     interface Steps {
-        long done() throws DisconnectedException;
+        long done() throws IOException;
     }
 
     /** Waits until this node has applied everything that is committed. For a command that has done nothing yet. */
-    void awaitCurrent() throws InterruptedException, DisconnectedException, CommandFailure {
+    void awaitCurrent() throws InterruptedException, IOException, CommandFailure {
         try {
             Void unused = await(group.files().awaitCurrent());
         } catch (ExecutionException e) {
@@ -55,13 +55,12 @@ final class Waiting {
     }
 
     /** Returns the result of {@code future}, which the cluster completes. */
-    <T> T await(CompletableFuture<T> future) throws InterruptedException, ExecutionException, DisconnectedException {
+    <T> T await(CompletableFuture<T> future) throws InterruptedException, ExecutionException, IOException {
         return await(future, () -> 0);
     }
 
     /** Waits without a timeout, and reports the reason whenever {@code steps} stop growing. */
-    <T> T await(CompletableFuture<T> future, Steps steps)
-            throws InterruptedException, ExecutionException, DisconnectedException {
+    <T> T await(CompletableFuture<T> future, Steps steps) throws InterruptedException, ExecutionException, IOException {
         long last = 0;
         Deadline silence = conversation.deadline(SILENCE);
         while (true) {
@@ -80,7 +79,7 @@ final class Waiting {
         }
     }
 
-    private void explain() throws InterruptedException, ExecutionException, DisconnectedException {
+    private void explain() throws InterruptedException, ExecutionException, IOException {
         NodeStatus here = group.members().here();
         Map<NodeId, MemberAnswer<NodeStatus>> replies =
                 group.members().nodes(MEMBER_TIMEOUT).get();

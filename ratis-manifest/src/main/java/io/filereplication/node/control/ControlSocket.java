@@ -72,8 +72,7 @@ public final class ControlSocket {
             if (server != null) {
                 Closer.closeQuietly(server);
             }
-            throw new CommandFailure(
-                    ExitCode.FAILED,
+            throw ExitCode.FAILED.because(
                     "The control socket " + absolute + " cannot be made: " + Reasons.of(e)
                             + ". Choose another place for it with --socket",
                     e);
@@ -82,16 +81,13 @@ public final class ControlSocket {
 
     private static void requireUsable(Path directory) throws IOException, CommandFailure {
         if (Files.getPosixFilePermissions(directory).contains(PosixFilePermission.OTHERS_WRITE)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "All users can write to " + directory + ", so they could replace the control socket: run "
                             + "'chmod o-w " + directory + "', or choose another place with --socket");
         }
         if (!Files.isWritable(directory)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    "This user may not write to " + directory + ": change its owner, or choose another place for the"
-                            + " control socket with --socket");
+            throw ExitCode.USAGE.because("This user may not write to " + directory
+                    + ": change its owner, or choose another place for the control socket with --socket");
         }
     }
 
@@ -102,16 +98,14 @@ public final class ControlSocket {
         } catch (IOException nobodyListens) {
             if (!Files.readAttributes(absolute, PosixFileAttributes.class, LinkOption.NOFOLLOW_LINKS)
                     .isOther()) {
-                throw new CommandFailure(
-                        ExitCode.USAGE,
-                        absolute + " exists and is not a control socket: choose another --socket",
-                        nobodyListens);
+                throw ExitCode.USAGE.because(
+                        absolute + " exists and is not a control socket: choose another --socket", nobodyListens);
             }
             Files.deleteIfExists(absolute);
             return;
         }
-        throw new CommandFailure(
-                ExitCode.FAILED, "A node listens at " + absolute + " already: stop it, or choose another --socket");
+        throw ExitCode.FAILED.because(
+                "A node listens at " + absolute + " already: stop it, or choose another --socket");
     }
 
     /**
@@ -122,8 +116,7 @@ public final class ControlSocket {
         UserPrincipal owner = Files.getOwner(path, LinkOption.NOFOLLOW_LINKS);
         PosixFileAttributes directory = directoryOf(path);
         if (mayBeIntruder(owner, directory)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The directory of the control socket " + path + " is writable for its group and does not belong to "
                             + owner.getName() + ": change its owner, or choose another place with --socket");
         }
@@ -180,8 +173,7 @@ public final class ControlSocket {
             String wayOut = Files.exists(absolute) && !Files.isWritable(absolute)
                     ? "run the command as the node's user, or as root"
                     : "start one, or name its directory with --dir or its socket with --socket";
-            throw new CommandFailure(
-                    ExitCode.NO_NODE, "No node answers at " + absolute + " (" + Reasons.of(e) + "): " + wayOut, e);
+            throw ExitCode.NO_NODE.because("No node answers at " + absolute + " (" + Reasons.of(e) + "): " + wayOut, e);
         } finally {
             if (channel != null) {
                 Closer.closeQuietly(channel);
@@ -205,8 +197,7 @@ public final class ControlSocket {
             trusted = !mayBeIntruder(listens, directoryOf(absolute)) && (isService || !mayBeIntruder(listens, home));
         }
         if (!trusted) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
+            throw ExitCode.USAGE.because(
                     "The process at " + absolute + " belongs to the user " + listens.getName() + ", not to "
                             + (reliesOnOwners ? "the owner of the node's group-writable directory" : self)
                             + ": run the command as the node's user, or name another node with --dir or --socket");
