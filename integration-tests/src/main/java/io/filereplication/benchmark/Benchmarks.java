@@ -18,6 +18,8 @@ public final class Benchmarks {
             "move",
             "latency",
             "links",
+            "history",
+            "groups",
             "s3",
             "snapshots",
             "large-snapshot",
@@ -64,6 +66,8 @@ public final class Benchmarks {
             case "move" -> new MoveBenchmark(workspace, report, quick).run();
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();
+            case "history" -> new RestingCostBenchmark(workspace, report, quick).history();
+            case "groups" -> new RestingCostBenchmark(workspace, report, quick).groups();
             case "s3" -> new S3Benchmark(workspace, report, S3Settings.fromProperties(quick)).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
             case "large-snapshot" -> new SnapshotsBenchmark(workspace, report, quick).runLarge();

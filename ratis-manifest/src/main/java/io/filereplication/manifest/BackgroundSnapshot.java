@@ -43,6 +43,9 @@ final class BackgroundSnapshot implements AutoCloseable {
 
     private static final Backoff BACKOFF = new Backoff(FIRST_PAUSE, FIRST_PAUSE.multipliedBy(64));
 
+    /** A smaller log is replayed within seconds, so it is not worth a snapshot. */
+    static final long MIN_LOG_BYTES = 64 << 20;
+
     private final SnapshotFiles files;
     private final Supplier<NodeLog> log;
     private final LongConsumer written;
@@ -51,6 +54,10 @@ final class BackgroundSnapshot implements AutoCloseable {
     private final AtomicLong failures = new AtomicLong();
     private volatile long newest = -1;
     private volatile long older = -1;
+    /** The size of all entries that this process has applied. */
+    private long loggedBytes;
+    /** The next snapshot is due when {@link #loggedBytes} exceeds this value. */
+    private volatile long dueBytes = MIN_LOG_BYTES;
     /** Number of failures since the last success, and when the last one was. */
     private volatile int failed;
 
@@ -78,7 +85,8 @@ final class BackgroundSnapshot implements AutoCloseable {
         return files;
     }
 
-    private void later(Runnable task) {
+    /** Runs {@code task} on the writer's thread. */
+    void later(Runnable task) {
         try {
             writer.execute(task);
         } catch (RejectedExecutionException e) {
@@ -94,6 +102,12 @@ final class BackgroundSnapshot implements AutoCloseable {
         if (manifest.appliedIndex() - newest >= interval && !isPausing()) {
             begin(manifest, term);
         }
+    }
+
+    /** Counts an applied entry. Returns true if the log since the newest snapshot is larger than both that snapshot and {@link #MIN_LOG_BYTES}. */
+    boolean isOutgrownWith(int entryBytes) {
+        loggedBytes += entryBytes;
+        return loggedBytes > dueBytes;
     }
 
     private boolean isPausing() {
@@ -136,13 +150,15 @@ final class BackgroundSnapshot implements AutoCloseable {
     synchronized void found(long index) {
         newest = index;
         older = -1;
+        dueBytes = loggedBytes + Math.max(MIN_LOG_BYTES, files.newestBytes());
     }
 
     /** An abandoned snapshot may end after {@link #found}, and is then ignored. */
-    private synchronized void wrote(long index) {
+    private synchronized void wrote(long index, long nextDueBytes) {
         if (index > newest) {
             older = newest;
             newest = index;
+            dueBytes = nextDueBytes;
         }
         failed = 0;
     }
@@ -157,6 +173,7 @@ final class BackgroundSnapshot implements AutoCloseable {
     private final class Writing implements Runnable {
         private final ManifestSnapshot snapshot;
         private final long term;
+        private final long coveredBytes = loggedBytes;
         private final AtomicBoolean taken = new AtomicBoolean();
 
         Writing(ManifestSnapshot snapshot, long term) {
@@ -167,7 +184,7 @@ final class BackgroundSnapshot implements AutoCloseable {
         @Override
         public void run() {
             if (taken.compareAndSet(false, true)) {
-                write(snapshot, term);
+                write(snapshot, term, coveredBytes);
                 forget();
             }
         }
@@ -186,11 +203,11 @@ final class BackgroundSnapshot implements AutoCloseable {
         }
     }
 
-    private void write(ManifestSnapshot snapshot, long term) {
+    private void write(ManifestSnapshot snapshot, long term, long coveredBytes) {
         long began = System.nanoTime();
         try (snapshot) {
             files.write(snapshot, term);
-            wrote(snapshot.index());
+            wrote(snapshot.index(), coveredBytes + Math.max(MIN_LOG_BYTES, files.newestBytes()));
             log.get()
                     .info(
                             LOG,

@@ -5,6 +5,7 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.workaround.LogSegments;
+import io.filereplication.workaround.SnapshotReplyFix;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.io.UncheckedIOException;
@@ -23,12 +24,16 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
+import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.SnapshotManagementRequest;
+import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.RaftServerConfigKeys.Log;
+import org.apache.ratis.server.RaftServerConfigKeys.Snapshot;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.storage.RaftStorage;
@@ -94,6 +99,14 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
     /** The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this server. */
     private volatile long reportedIndex = -1;
+    /** False if the user has switched automatic snapshots off. */
+    private volatile boolean limitsLogBytes;
+    /** False if the user has set the number of entries that a purge preserves. */
+    private volatile boolean keepsLogOfOlder;
+    /** A snapshot that the log has outgrown, until the purge up to it is requested; otherwise -1. Only the apply thread uses this field. */
+    private long outgrownIndex = -1;
+    /** True while Ratis handles {@link #requestPurge}. */
+    private volatile boolean isPurging;
     /** True after an entry of another state machine. */
     private volatile boolean isForeign;
 
@@ -185,8 +198,14 @@ public final class ManifestStateMachine extends BaseStateMachine {
             throw new IOException("The manifest of group " + manifest.group() + " was given to group " + groupId);
         }
         RaftProperties properties = server.getProperties();
-        if (RaftServerConfigKeys.Snapshot.autoTriggerEnabled(properties)) {
-            autoTriggerThreshold = RaftServerConfigKeys.Snapshot.autoTriggerThreshold(properties);
+        if (Snapshot.autoTriggerEnabled(properties)) {
+            autoTriggerThreshold = Snapshot.autoTriggerThreshold(properties);
+        }
+        // An application's properties stay as they are, so the defaults of this group apply where it has set nothing.
+        limitsLogBytes = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, true);
+        keepsLogOfOlder = properties.get(Log.PURGE_PRESERVATION_LOG_NUM_KEY) == null;
+        if (properties.get(Snapshot.RETENTION_FILE_NUM_KEY) == null) {
+            files.retainTwo();
         }
         getLifeCycle()
                 .startAndTransition(
@@ -322,7 +341,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         }
         ApplyOutcome outcome = manifest.apply(entry.getIndex(), bytes);
         if (outcome instanceof ApplyOutcome.Applied applied) {
-            applied(entry.getTerm(), entry.getIndex());
+            applied(entry.getTerm(), entry.getIndex(), bytes.size());
             return CompletableFuture.completedFuture(Message.valueOf(applied.reply()));
         }
         StoppedBefore reason = ((ApplyOutcome.Stopped) outcome).reason();
@@ -341,16 +360,43 @@ public final class ManifestStateMachine extends BaseStateMachine {
     public void notifyTermIndexUpdated(long term, long index) {
         if (manifest.stopped() == null) {
             manifest.advanceTo(index);
-            applied(term, index);
+            applied(term, index, 0);
         }
     }
 
-    /** Writes twice as many snapshots as Ratis triggers, so that there are always two when Ratis gets the index of the older one. */
-    private void applied(long term, long index) {
+    /**
+     * Begins a snapshot if the log has outgrown the newest one. Also writes twice as many snapshots as Ratis triggers, so that there are always
+     * two when Ratis gets the index of the older one.
+     */
+    private void applied(long term, long index, int bytes) {
         updateLastAppliedTermIndex(term, index);
-        if (getLifeCycleState() == LifeCycle.State.RUNNING && isOwnGroup() && manifest.isSettled()) {
-            snapshots.beginIfDue(manifest, term, Math.max(1, autoTriggerThreshold / 2));
+        boolean isOutgrown = snapshots.isOutgrownWith(bytes) && limitsLogBytes;
+        if (getLifeCycleState() != LifeCycle.State.RUNNING || !isOwnGroup() || !manifest.isSettled()) {
+            return;
         }
+        // Ratis ignores the request unless it has applied an entry after the newest snapshot, and it has not counted
+        // this entry yet.
+        if (outgrownIndex >= 0 && outgrownIndex <= snapshots.olderIndex() && index - 1 > snapshots.newestIndex()) {
+            outgrownIndex = -1;
+            snapshots.later(this::requestPurge);
+        }
+        if (isOutgrown && outgrownIndex < 0) {
+            outgrownIndex = snapshots.newestIndex();
+        }
+        snapshots.beginIfDue(manifest, term, isOutgrown ? 1 : Math.max(1, autoTriggerThreshold / 2));
+    }
+
+    /**
+     * Makes Ratis call {@link #takeSnapshot} for this group. A direct purge would ignore the leases of members that are catching up, and the
+     * server's settings. After a failure, the next snapshot purges more.
+     */
+    private void requestPurge() {
+        isPurging = true;
+        var request = SnapshotManagementRequest.newCreate(
+                ClientId.randomId(), getId(), getGroupId(), 0, IDLE_SNAPSHOT_TIMEOUT.toMillis(), 1);
+        var unused = getServer()
+                .thenCompose(server -> server.snapshotManagementAsync(request))
+                .whenComplete((reply, failure) -> isPurging = false);
     }
 
     /** Returns false while the group may belong to another state machine, which would later load a snapshot in this directory as its own. */
@@ -361,12 +407,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /**
      * Returns the index up to which Ratis purges the log, or -1.
      *
-     * <p>If the auto-trigger threshold caused the call, this is the index of the older of the two newest snapshots. If the newest one is
+     * <p>If the auto-trigger threshold or {@link #requestPurge} caused the call, this is the index of the older of the two newest snapshots. If the newest one is
      * damaged, the log still has all entries after the older one. Keeping a fixed number of entries would not ensure that, because Ratis
      * counts them from the end of the log. Ratis calls again after the next entries until there is such an index.
      *
-     * <p>If an operator requested the snapshot, this is the index of a new one. Ratis 3.3.0 sends it to the operator and does not call
-     * again; see {@link #requested}.
+     * <p>If an operator requested the snapshot, or the server stops, this method writes a new one. Ratis 3.3.0 does not call again; see
+     * {@link #requested}.
      */
     @Override
     public long takeSnapshot() throws IOException {
@@ -379,13 +425,29 @@ public final class ManifestStateMachine extends BaseStateMachine {
         if (!possible) {
             return RaftLog.INVALID_LOG_INDEX;
         }
-        boolean isRequested = applied.getIndex() - reportedIndex < autoTriggerThreshold;
-        long taken = isRequested ? requested(applied) : snapshots.olderIndex();
-        if (taken <= reportedIndex && !isRequested) {
+        boolean isTriggered = applied.getIndex() - reportedIndex >= autoTriggerThreshold;
+        long limit = isTriggered || isPurging ? snapshots.olderIndex() : purgeLimitAfter(requested(applied));
+        if (limit < reportedIndex || (limit == reportedIndex && isTriggered && !isPurging)) {
             return RaftLog.INVALID_LOG_INDEX;
         }
-        reportedIndex = taken;
-        return taken;
+        reportedIndex = limit;
+        return limit;
+    }
+
+    /** Tells the operator the index {@code newest}. A short log stays, so that a member that is down during two restarts needs no snapshot. */
+    private long purgeLimitAfter(long newest) throws IOException {
+        try {
+            RaftServer.Division division = getServer().join().getDivision(getGroupId());
+            if (!keepsLogOfOlder || !SnapshotReplyFix.reply(division, newest)) {
+                return newest;
+            }
+            long older = snapshots.olderIndex();
+            return older - division.getRaftLog().getStartIndex() >= Log.PURGE_GAP_DEFAULT
+                    ? older
+                    : RaftLog.INVALID_LOG_INDEX;
+        } catch (GroupMismatchException removed) {
+            return RaftLog.INVALID_LOG_INDEX;
+        }
     }
 
     /**

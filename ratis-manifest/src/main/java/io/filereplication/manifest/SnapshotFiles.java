@@ -54,6 +54,7 @@ final class SnapshotFiles implements StateMachineStorage {
     private volatile @Nullable Path received;
     private volatile List<SingleFileSnapshotInfo> newestFirst = List.of();
     private volatile boolean cleanedUp;
+    private volatile boolean retainsTwo;
     private final AtomicLong refreshes = new AtomicLong();
     private long shown;
 
@@ -217,6 +218,17 @@ final class SnapshotFiles implements StateMachineStorage {
         return seen.isEmpty() ? null : seen.get(0);
     }
 
+    /** The size of the newest snapshot, or 0. Reads the disk. */
+    long newestBytes() {
+        SingleFileSnapshotInfo newest = getLatestSnapshot();
+        return newest == null ? 0 : newest.getFile().getPath().toFile().length();
+    }
+
+    /** Keeps two snapshots, whatever Ratis's policy says. */
+    void retainTwo() {
+        retainsTwo = true;
+    }
+
     /** Renames a damaged snapshot, so that it is never loaded again. Its bytes stay for analysis. */
     void putAside(SingleFileSnapshotInfo damaged) throws IOException {
         Path file = damaged.getFile().getPath();
@@ -234,8 +246,7 @@ final class SnapshotFiles implements StateMachineStorage {
 
     /** Checks that the disk has free space for a snapshot that is a quarter larger than the newest one, plus a reserve for the Raft log. */
     private void checkFreeSpace() throws IOException {
-        SingleFileSnapshotInfo newest = getLatestSnapshot();
-        long size = newest == null ? 0 : Files.size(newest.getFile().getPath());
+        long size = newestBytes();
         long needed = size + size / 4 + LOG_RESERVE_BYTES;
         long usable = disk.usableBytes(directory());
         if (usable < needed) {
@@ -251,7 +262,7 @@ final class SnapshotFiles implements StateMachineStorage {
      */
     @Override
     public void cleanupOldSnapshots(SnapshotRetentionPolicy policy) {
-        int retained = policy.getNumSnapshotsRetained();
+        int retained = retainsTwo ? 2 : policy.getNumSnapshotsRetained();
         if (retained > 0 && !cleanedUp) {
             cleanedUp = true;
             cleaner.execute(() -> {

@@ -484,16 +484,18 @@ public final class FileReplicationNode implements AutoCloseable {
             }
             // By default, Ratis reports every 5 s that a member is unreachable.
             settings.setIfUnset(GrpcConfigKeys.Server.LOG_MESSAGE_BATCH_DURATION_KEY, "1min");
-            // By default, Ratis takes no snapshots, keeps every installed snapshot, and never purges the log.
+            // By default, Ratis takes no snapshots and never purges the log. Each entry that is not purged needs heap.
             settings.setIfUnset(RaftServerConfigKeys.Snapshot.AUTO_TRIGGER_ENABLED_KEY, "true");
             settings.setIfUnset(RaftServerConfigKeys.Snapshot.AUTO_TRIGGER_THRESHOLD_KEY, SNAPSHOT_ENTRIES);
-            settings.setIfUnset(RaftServerConfigKeys.Snapshot.RETENTION_FILE_NUM_KEY, "2");
             // With Ratis's default gap of 1,024 entries, a request for a snapshot may return an older one, or index 0
             // and no snapshot.
             settings.setIfUnset(RaftServerConfigKeys.Snapshot.CREATION_GAP_KEY, "1");
             settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_UPTO_SNAPSHOT_INDEX_KEY, "true");
-            // Keeps the log back to the older of the two snapshots when an operator requests a new one.
-            settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_PRESERVATION_LOG_NUM_KEY, SNAPSHOT_ENTRIES);
+            // Ratis's default of 1,024 entries can be 4 GB.
+            settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_GAP_KEY, "1");
+            // By default, Ratis keeps 200 MB of the log in the heap.
+            settings.setIfUnset(RaftServerConfigKeys.Log.SEGMENT_SIZE_MAX_KEY, "8MB");
+            settings.setIfUnset(RaftServerConfigKeys.Log.SEGMENT_CACHE_NUM_MAX_KEY, "2");
             return settings;
         }
 

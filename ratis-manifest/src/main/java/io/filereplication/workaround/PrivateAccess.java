@@ -60,6 +60,12 @@ public final class PrivateAccess {
             field("TransferLeadership", "pending", AtomicReference.class),
             field("TransferLeadership$PendingRequest", "replyFuture", Future.class));
 
+    static final PrivateAccess SNAPSHOT_REPLY = new PrivateAccess(
+            "after a stop or a requested snapshot, the log no longer reaches back to the older snapshot",
+            "set raft.server.log.purge.preservation.log.num",
+            field("RaftServerImpl", "snapshotRequestHandler", Object.class),
+            method("SnapshotManagementRequestHandler", "completeTakingSnapshot", void.class, long.class));
+
     static final PrivateAccess ACCEPT_LOG = new PrivateAccess(
             "Ratis logs each probe of its data port",
             "set the level of Netty's LoggingHandler to WARN",
@@ -70,8 +76,8 @@ public final class PrivateAccess {
             "restart the leader then",
             field("grpc.server.GrpcServerProtocolClient", "channel", Object.class));
 
-    private static final List<PrivateAccess> ALL =
-            List.of(LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, ACCEPT_LOG, PEER_CHANNEL);
+    private static final List<PrivateAccess> ALL = List.of(
+            LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, SNAPSHOT_REPLY, ACCEPT_LOG, PEER_CHANNEL);
 
     private final String consequence;
     private final String wayOut;
@@ -149,13 +155,14 @@ public final class PrivateAccess {
                         + ". Use Ratis 3.3.0, or " + wayOut));
     }
 
-    /** Runs {@code use} for this division, unless the workaround is off. Switches it off if Ratis's objects are not as expected. */
-    void use(RaftServer.Division division, Use use) {
+    /** Runs {@code use} for this division, unless the workaround is off. Switches it off if Ratis's objects are not as expected. Returns true on success. */
+    boolean use(RaftServer.Division division, Use use) {
         if (problem.get() != null) {
-            return;
+            return false;
         }
         try {
             use.run(this);
+            return true;
         } catch (InvocationTargetException e) {
             onThrown(division, e);
         } catch (ReflectiveOperationException | ClassCastException | IllegalArgumentException e) {
@@ -165,6 +172,7 @@ public final class PrivateAccess {
         } catch (RuntimeException e) {
             onThrown(division, e);
         }
+        return false;
     }
 
     /** The reflection has worked, but Ratis has thrown, as a closing server may. The next use may succeed. */

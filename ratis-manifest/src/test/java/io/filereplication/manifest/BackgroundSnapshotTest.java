@@ -3,6 +3,7 @@ package io.filereplication.manifest;
 import static io.filereplication.manifest.ManifestFixture.put;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.io.RandomAccessFile;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
@@ -77,6 +78,38 @@ class BackgroundSnapshotTest {
         writeIfDue(2);
         assertThat(snapshots.newestIndex()).isEqualTo(first + 2);
         assertThat(snapshots.olderIndex()).isEqualTo(first);
+    }
+
+    @Test
+    void countsTheBytesSinceTheLastSnapshotThatWasWritten() throws Exception {
+        int limit = (int) BackgroundSnapshot.MIN_LOG_BYTES;
+        assertThat(snapshots.isOutgrownWith(limit)).isFalse();
+        assertThat(snapshots.isOutgrownWith(1)).isTrue();
+
+        isFull.set(true);
+        writeIfDue(1);
+        assertThat(snapshots.isOutgrownWith(0)).as("the snapshot has failed").isTrue();
+
+        isFull.set(false);
+        now.addAndGet(BackgroundSnapshot.FIRST_PAUSE.toNanos());
+        writeIfDue(1);
+        assertThat(snapshots.isOutgrownWith(limit)).isFalse();
+        assertThat(snapshots.isOutgrownWith(1)).isTrue();
+    }
+
+    /** Otherwise a large manifest would cost more writes than its changes. */
+    @Test
+    void theLogMayGrowAsLargeAsTheSnapshot() throws Exception {
+        int size = 3 * (int) BackgroundSnapshot.MIN_LOG_BYTES;
+        try (RandomAccessFile sparse = new RandomAccessFile(
+                snapshots.files().directory().resolve("snapshot.1_2").toFile(), "rw")) {
+            sparse.setLength(size);
+        }
+        snapshots.files().refresh();
+        snapshots.found(2);
+
+        assertThat(snapshots.isOutgrownWith(size)).isFalse();
+        assertThat(snapshots.isOutgrownWith(1)).isTrue();
     }
 
     /** Ratis ends the group on this server if the index goes back. */

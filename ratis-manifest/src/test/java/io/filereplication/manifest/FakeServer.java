@@ -22,6 +22,8 @@ final class FakeServer {
         RaftProperties settings = new RaftProperties();
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(settings, true);
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(settings, SNAPSHOT_ENTRIES);
+        RaftServerConfigKeys.Log.setPurgePreservationLogNum(
+                settings, 0); // only a real server lets us reply to an operator
         return fake(RaftServer.class, method -> switch (method) {
             case "getId" -> RaftPeerId.valueOf("n1");
             case "getProperties" -> settings;

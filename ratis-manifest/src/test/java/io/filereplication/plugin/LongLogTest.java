@@ -1,0 +1,197 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.FileChange;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.SnapshotManagementRequest;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.SizeInBytes;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The log is purged by its size, and always reaches back to the older snapshot. */
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("slow")
+class LongLogTest {
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    /** Their deletes make a log entry of about 3 MB. */
+    private static final List<FilePath> LONG_PATHS = IntStream.range(0, 1_000)
+            .mapToObj(i -> FilePath.of(i + ("/" + "x".repeat(250)).repeat(12)))
+            .toList();
+
+    @TempDir
+    Path directory;
+
+    private final RaftGroupId id = RaftGroupId.randomId();
+    private EmbeddedMember member;
+
+    @BeforeEach
+    void createMember() throws IOException {
+        member = EmbeddedMember.of("n1", directory);
+    }
+
+    @Test
+    void aFewLargeChangesCauseSnapshotsAndAPurge() throws Exception {
+        try (FileReplicationNode node = node(new RaftProperties())) {
+            RaftServer.Division division = node.server().getDivision(id);
+
+            writeSnapshots(node.files(), division, 2);
+
+            awaitPurge(node.files(), division);
+        }
+    }
+
+    @Test
+    void besideAnApplicationOnlyTheFileGroupGetsSnapshots() throws Exception {
+        RaftProperties properties = member.properties();
+        RaftServerConfigKeys.Log.setPurgeGap(properties, 1);
+        BaseStateMachine application = new BaseStateMachine() {
+            @Override
+            public long takeSnapshot() {
+                throw new IllegalStateException("Ratis closes the application's group now");
+            }
+        };
+        try (FileReplicationServer server = member.builder(RaftGroup.valueOf(id, member.peer()))
+                .setProperties(properties)
+                .setStateMachine(application)
+                .build()) {
+            server.start();
+            server.files(id).awaitCurrent().get();
+            RaftServer.Division division = server.server().getDivision(GroupBeside.idOf(id));
+
+            writeSnapshots(server.files(id), division, 3);
+
+            awaitPurge(server.files(id), division);
+            assertThat(server.server().getDivision(id).getInfo().isAlive()).isTrue();
+            assertThat(RaftServerConfigKeys.Snapshot.autoTriggerEnabled(
+                            server.server().getProperties()))
+                    .isFalse();
+        }
+    }
+
+    @Test
+    void neitherAnOperatorNorAStopPurgesBeyondTheOlderSnapshot() throws Exception {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.Log.setSegmentSizeMax(properties, SizeInBytes.valueOf("1KB"));
+        long older;
+        try (FileReplicationNode node = node(properties)) {
+            RaftServer.Division division = node.server().getDivision(id);
+            append(node, 20);
+            requestSnapshot(node);
+            append(node, RaftServerConfigKeys.Log.PURGE_GAP_DEFAULT);
+            long first = requestSnapshot(node);
+            assertThat(division.getRaftLog().getStartIndex())
+                    .as("a short log stays")
+                    .isZero();
+            append(node, 100);
+
+            older = requestSnapshot(node);
+
+            assertThat(older).isGreaterThan(first);
+            await().atMost(TIMEOUT).until(() -> division.getRaftLog().getStartIndex() > 0);
+            assertThat(division.getRaftLog().getStartIndex()).isLessThanOrEqualTo(first + 1);
+            append(node, 100);
+        }
+        try (FileReplicationNode node = node(properties)) {
+            assertThat(node.server().getDivision(id).getRaftLog().getStartIndex())
+                    .isLessThanOrEqualTo(older + 1);
+        }
+    }
+
+    private FileReplicationNode node(RaftProperties properties) throws Exception {
+        FileReplicationNode node = FileReplicationNode.newBuilder()
+                .setPeer(member.peer())
+                .setGroup(RaftGroup.valueOf(id, member.peer()))
+                .setProperties(properties)
+                .setSecrets(ClusterSecrets.of("test", new byte[32]))
+                .setStorageRoot(directory.resolve("files"))
+                .setRaftDirectory(directory.resolve("raft"))
+                .build();
+        node.start();
+        await().atMost(TIMEOUT).until(node.group()::fullyCaughtUp);
+        return node;
+    }
+
+    private void append(FileReplicationNode node, int entries) throws Exception {
+        long end = node.group().manifest().appliedIndex() + entries;
+        while (node.group().manifest().appliedIndex() < end) {
+            delete(node.files(), List.of(FilePath.of("absent")));
+        }
+    }
+
+    /** Returns the index in the reply, which must be that of a snapshot with all entries before the request. */
+    private long requestSnapshot(FileReplicationNode node) throws IOException {
+        long applied = node.group().manifest().appliedIndex();
+        long index = node.server()
+                .snapshotManagement(SnapshotManagementRequest.newCreate(
+                        ClientId.randomId(), member.peer().getId(), id, 0, TIMEOUT.toMillis()))
+                .getLogIndex();
+        assertThat(index).isGreaterThanOrEqualTo(applied);
+        assertThat(snapshots(node.server().getDivision(id))).contains(index);
+        return index;
+    }
+
+    private static void delete(FileReplication files, List<FilePath> paths) throws Exception {
+        try (FileChange change = files.change()) {
+            paths.forEach(change::delete);
+            change.commit();
+        }
+    }
+
+    /** Logs 69 MB for each snapshot. */
+    private static void writeSnapshots(FileReplication files, RaftServer.Division division, int count)
+            throws Exception {
+        for (int snapshot = 0; snapshot < count; snapshot++) {
+            List<Long> before = snapshots(division);
+            for (int i = 0; i < 23; i++) {
+                assertThat(before).containsAll(snapshots(division));
+                delete(files, LONG_PATHS);
+            }
+            await().atMost(TIMEOUT).until(() -> !before.containsAll(snapshots(division)));
+        }
+    }
+
+    /** The purge is requested with a later entry. */
+    private static void awaitPurge(FileReplication files, RaftServer.Division division) {
+        await().atMost(TIMEOUT).untilAsserted(() -> {
+            delete(files, List.of(FilePath.of("absent")));
+            List<Long> snapshots = snapshots(division);
+            assertThat(snapshots).hasSize(2);
+            long older = snapshots.get(0);
+            // A segment of Ratis's default size has ten large changes, and a metadata entry for each.
+            assertThat(division.getRaftLog().getStartIndex())
+                    .isBetween(older - 25, older + 1)
+                    .isPositive();
+        });
+    }
+
+    private static List<Long> snapshots(RaftServer.Division division) {
+        File snapshots = division.getRaftStorage().getStorageDir().getStateMachineDir();
+        return Stream.of(snapshots.list())
+                .filter(name -> name.matches("snapshot\\.\\d+_\\d+"))
+                .map(name -> Long.valueOf(name.substring(name.indexOf('_') + 1)))
+                .sorted()
+                .toList();
+    }
+}
