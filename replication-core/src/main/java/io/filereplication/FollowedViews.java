@@ -13,7 +13,8 @@ import java.time.Duration;
  * }</pre>
  *
  * <p>A new view is made in the background when the files with the prefix have changed and are on this node. It may combine many changes.
- * A view is deleted when a newer one exists and all its leases are closed. While leases keep {@value #MAX_VIEWS} views, no new one is made.
+ * A view never changes while it has a lease. Once it is replaced and all its leases are closed, its directory is deleted, or renamed and reused
+ * for a later view. While leases keep {@value #MAX_VIEWS} views, no new one is made.
  *
  * <p>The last view keeps serving while the node is behind, has no leader or is closed, and while the disk rejects new views. A failure
  * is logged and retried.

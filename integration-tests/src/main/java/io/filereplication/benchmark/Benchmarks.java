@@ -17,6 +17,7 @@ public final class Benchmarks {
             "sync",
             "move",
             "latency",
+            "views",
             "links",
             "history",
             "groups",
@@ -65,6 +66,7 @@ public final class Benchmarks {
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
             case "move" -> new MoveBenchmark(workspace, report, quick).run();
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
+            case "views" -> new ViewsBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();
             case "history" -> new RestingCostBenchmark(workspace, report, quick).history();
             case "groups" -> new RestingCostBenchmark(workspace, report, quick).groups();

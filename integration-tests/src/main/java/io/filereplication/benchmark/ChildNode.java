@@ -109,6 +109,21 @@ final class ChildNode {
     /** Begin and end of a put. */
     record Submitted(long begunNanos, long doneNanos) {}
 
+    /** Follows {@code prefix} instead of the last one, and waits for the first view. */
+    void follow(String prefix, Path directory) throws IOException {
+        done("follow " + prefix + " " + directory);
+    }
+
+    /** Puts one file with two copies, and waits until a reader has a followed view with it. */
+    Viewed viewed(String path, Path source) throws IOException {
+        String[] nanos = process.send("viewed " + path + " " + source).split(" ", -1);
+        long begun = Long.parseLong(nanos[0]);
+        return new Viewed(Long.parseLong(nanos[1]) - begun, Long.parseLong(nanos[2]) - begun);
+    }
+
+    /** The times from the call of a put until it returns, and until a reader has its view. */
+    record Viewed(long putNanos, long viewNanos) {}
+
     /** Registers all files in place below {@code prefix} in {@link #files}. */
     void register(String prefix) throws IOException {
         done("register " + prefix);

@@ -6,6 +6,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.FileVersion;
+import io.filereplication.FollowedViews;
 import io.filereplication.manifest.Change;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.pull.PullNumber;
@@ -14,13 +15,16 @@ import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
@@ -38,6 +42,8 @@ import org.jspecify.annotations.Nullable;
  *   put PATH FILE ...      "ok" after all files are registered and published on this node
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
  *   stream PATH FILE PART MBIT N  puts one file as a client at this rate would, in parts of PART bytes, N at once: time of begin and end
+ *   follow PREFIX DIRECTORY  "ok" after the first view of PREFIX exists. The views of an earlier call are closed
+ *   viewed PATH FILE       puts one file: time of begin, of end, and at which a reader has a followed view with the file
  *   register PREFIX        "ok" after all files in place below PREFIX are registered
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
  *   move PREFIX TARGET     "ok" after one change has moved all files below PREFIX below TARGET
@@ -61,7 +67,9 @@ final class NodeCommands {
     private final FileReplicationNode node;
     private final PublishedFiles published;
     private final MemoryPeaks memory;
+    private final Semaphore newViews = new Semaphore(0);
     private @Nullable CommitProbe commits;
+    private @Nullable FollowedViews views;
 
     NodeCommands(FileReplicationNode node, PublishedFiles published, MemoryPeaks memory) {
         this.node = node;
@@ -82,6 +90,8 @@ final class NodeCommands {
                         Long.parseLong(arguments.get(2)),
                         Integer.parseInt(arguments.get(3)),
                         Integer.parseInt(arguments.get(4)));
+            case "follow" -> follow(arguments.get(0), Path.of(arguments.get(1)));
+            case "viewed" -> viewed(arguments.get(0), Path.of(arguments.get(1)));
             case "register" -> register(arguments.get(0));
             case "delete" -> delete(arguments.get(0));
             case "move" -> move(arguments.get(0), arguments.get(1));
@@ -185,6 +195,28 @@ final class NodeCommands {
             var unused = file.finish(Attributes.NONE);
             return change.commit().get(0);
         }
+    }
+
+    private String follow(String prefix, Path directory) throws Exception {
+        if (views != null) {
+            views.close();
+        }
+        views = node.files().follow(prefix + "/", directory);
+        views.onNewView(newViews::release);
+        views.acquire(Duration.ofSeconds(TIMEOUT_SECONDS)).close();
+        return "ok";
+    }
+
+    private String viewed(String path, Path source) throws Exception {
+        String put = submit(path, source, 2);
+        while (newViews.tryAcquire(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
+            try (FollowedViews.Lease lease = Objects.requireNonNull(views).acquire(Duration.ZERO)) {
+                if (Files.exists(lease.directory().resolve(path))) {
+                    return put + " " + System.nanoTime();
+                }
+            }
+        }
+        throw new IOException("No view has " + path);
     }
 
     private String register(String prefix) throws Exception {

@@ -31,9 +31,7 @@ import io.filereplication.manifest.Session;
 import io.filereplication.pull.Announcements;
 import io.filereplication.store.LocalFiles.Switched;
 import io.filereplication.store.Moves;
-import io.filereplication.view.PendingView;
 import io.filereplication.view.ViewFollowers;
-import io.filereplication.view.ViewLoop.Made;
 import io.filereplication.write.ChangeDraft;
 import io.filereplication.write.PutSource;
 import io.filereplication.write.Writer;
@@ -69,7 +67,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
@@ -379,14 +376,13 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public FollowedViews follow(String prefix, Path directory) throws StorageException {
-        return followers.follow(prefix, directory, (next, unless) -> copyIfChanged(prefix, next, unless));
-    }
-
-    private synchronized @Nullable Made<View> copyIfChanged(String prefix, Path directory, long unless)
-            throws StorageException {
-        List<FileEntry> files = manifest.list(prefix).entries();
-        long fingerprint = PendingView.fingerprint(files, new long[files.size()]);
-        return fingerprint == unless ? null : new Made<>(directory, copy(prefix, directory), fingerprint);
+        return followers.follow(
+                prefix,
+                directory,
+                (next, shown) -> shown != null
+                                && shown.files().equals(manifest.list(prefix).entries())
+                        ? null
+                        : copy(prefix, next));
     }
 
     @Override
@@ -508,7 +504,7 @@ public class InMemoryFileReplication implements FileReplication {
         // The views come last, because a node does not promise them to the other callbacks either.
         deliverEvents();
         arrived.forEach(CompletableFuture::complete);
-        followers.changed(Stream.concat(before.stream(), entries.stream()).toList());
+        followers.replaced(); // each follower compares its files
         return entries;
     }
 

@@ -23,6 +23,7 @@ import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
+import io.filereplication.view.IncrementalViews;
 import io.filereplication.view.PendingView;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.write.LocalNode;
@@ -30,6 +31,7 @@ import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -68,9 +70,12 @@ public final class LocalFileReplication extends Writes {
         this.trash = trash;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
         this.followers = new ViewFollowers(
-                node.application(), node.scheduler(), directory -> node.files().link(List.of(), directory), log);
+                node.application(),
+                node.scheduler(),
+                directory -> node.files().link(List.of(), directory, new HashSet<>()),
+                log);
         node.manifest().addListener(followers);
-        node.files().watchSwitches(effect -> followers.changed(effect.published()));
+        node.files().watchPublished(followers::published);
     }
 
     @Override
@@ -248,7 +253,10 @@ public final class LocalFileReplication extends Writes {
     @Override
     public FollowedViews follow(String prefix, Path directory) throws StorageException {
         node.checkMayBlock();
-        return followers.follow(prefix, directory, beginView(prefix));
+        return followers.follow(
+                prefix,
+                directory,
+                new IncrementalViews(node.manifest(), node.puller()::wants, beginView(prefix), prefix));
     }
 
     @Override

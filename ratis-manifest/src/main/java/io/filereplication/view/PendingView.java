@@ -4,15 +4,18 @@ import io.filereplication.FileEntry;
 import io.filereplication.FileReplication.View;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PinnedFiles;
 import io.filereplication.pull.Puller;
 import io.filereplication.store.LocalFiles;
-import io.filereplication.view.ViewLoop.Made;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.security.MessageDigest;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,9 +26,12 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Not for programs. Used by one thread. No method waits for a peer: the caller polls.
  */
-public final class PendingView implements ViewFollowers.Source, AutoCloseable {
+public final class PendingView implements AutoCloseable {
     /** The {@link View#logIndex} of files that are not known to be the manifest at one index. */
     public static final long NO_INDEX = -1;
+
+    /** A switch waits for at most this many links. */
+    static final int SLICE_FILES = 500;
 
     private final Manifest manifest;
     private final LocalFiles files;
@@ -50,7 +56,13 @@ public final class PendingView implements ViewFollowers.Source, AutoCloseable {
      * @param directory gets the links; null: the caller opens the files before it closes this object
      */
     public @Nullable View poll(@Nullable Path directory) throws StorageException {
-        Chosen now = chosen == null ? chooseManifest() : chosen;
+        return poll(directory, () -> wanted(manifest.list(prefix)));
+    }
+
+    /** Like {@link #poll(Path)}, for the files that {@code listing} supplies when an index is chosen. */
+    @Nullable
+    View poll(@Nullable Path directory, Supplier<View> listing) throws StorageException {
+        Chosen now = chosen == null ? chooseManifest(listing) : chosen;
         if (now == null) {
             return null;
         }
@@ -63,49 +75,48 @@ public final class PendingView implements ViewFollowers.Source, AutoCloseable {
             }
             return null;
         }
-        if (directory != null && !files.link(now.view().files(), directory)) {
-            obstacle = "A file was damaged or deleted on this node";
+        if (directory != null && !link(now.view().files(), directory, new HashSet<>())) {
             close();
             return null;
         }
         return now.view();
     }
 
-    /**
-     * Like {@link #poll(Path)}, but makes no links if the view has the fingerprint {@code unless}. The result has that fingerprint then.
-     */
-    public @Nullable Made<View> poll(Path directory, long unless) throws StorageException {
-        View view = poll(null);
-        if (view == null) {
-            return null;
+    /** Like {@link LocalFiles#link}, but deletes the view if it returns false. Switches run between the slices, so the files must be pinned. */
+    boolean link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
+        for (int from = 0; from == 0 || from < entries.size(); from += SLICE_FILES) {
+            if (!files.link(slice(entries, from), directory, created)) {
+                obstacle = "A file was damaged or deleted on this node";
+                if (!created.isEmpty()) {
+                    Trees.deleteUnfinishedView(directory);
+                }
+                return false;
+            }
         }
-        // Before the links are made: if a file is repaired in between, the next view has another fingerprint.
-        long fingerprint = fingerprint(view.files(), files.inodes(view.files())) + 2 * view.excluded(); // stays odd
-        return fingerprint == unless || poll(directory) != null ? new Made<>(directory, view, fingerprint) : null;
+        return true;
     }
 
-    /** Keeps its log index until the files of that index are here, so files that are rewritten faster than they arrive do not stop the views. */
-    @Override
-    public @Nullable Made<View> make(Path directory, long unless) throws StorageException {
-        Made<View> made;
-        try {
-            made = poll(directory, unless);
-        } catch (StorageException e) {
-            close();
-            throw e;
+    /** Call this before the links are made: a file that is repaired in between then counts as changed next time. */
+    long[] inodes(List<FileEntry> entries) {
+        long[] inodes = new long[entries.size()];
+        for (int from = 0; from < entries.size(); from += SLICE_FILES) {
+            long[] some = files.inodes(slice(entries, from));
+            System.arraycopy(some, 0, inodes, from, some.length);
         }
-        if (made == null) {
-            throw new StorageException(StorageException.Kind.BUSY, obstacle);
-        }
-        close();
-        return made.fingerprint() == unless ? null : made;
+        return inodes;
+    }
+
+    private static List<FileEntry> slice(List<FileEntry> entries, int from) {
+        return entries.subList(from, Math.min(from + SLICE_FILES, entries.size()));
     }
 
     /**
-     * Returns a number other than 0 that identifies the files of a view. It covers their inodes, because the repair of a damaged file changes
+     * Returns an odd number that identifies the files of a view. It covers their inodes, because the repair of a damaged file changes
      * no entry, and the older view still has the damaged bytes.
      */
-    public static long fingerprint(List<FileEntry> entries, long[] inodes) {
+    public long fingerprint(View view) {
+        List<FileEntry> entries = view.files();
+        long[] inodes = inodes(entries);
         MessageDigest digest = Sha256.newDigest();
         ByteBuffer bytes = ByteBuffer.allocate(Sha256.BYTES + 2 * Long.BYTES + Integer.BYTES);
         for (int i = 0; i < entries.size(); i++) {
@@ -116,10 +127,10 @@ public final class PendingView implements ViewFollowers.Source, AutoCloseable {
                     .putLong(inodes[i])
                     .flip());
         }
-        return ByteBuffer.wrap(digest.digest()).getLong() | 1;
+        return (ByteBuffer.wrap(digest.digest()).getLong() | 1) + 2 * view.excluded();
     }
 
-    private @Nullable Chosen chooseManifest() throws StorageException {
+    private @Nullable Chosen chooseManifest(Supplier<View> listing) throws StorageException {
         if (!puller.isPulling()) {
             obstacle = "This node has not reached a leader since its start, or is still catching up with the log";
             return null;
@@ -128,7 +139,7 @@ public final class PendingView implements ViewFollowers.Source, AutoCloseable {
             obstacle = "This node has files of another history that the manifest does not have";
             return null;
         }
-        return choose(wanted(manifest.list(prefix)));
+        return choose(listing.get());
     }
 
     private View wanted(Manifest.Listing listing) {

@@ -2,6 +2,7 @@ package io.filereplication.view;
 
 import io.filereplication.FollowedViews;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Trees;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
@@ -15,11 +16,15 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The directory of one {@link FollowedViews}, whose readers are all in this process. Not thread-safe.
@@ -29,6 +34,7 @@ import java.util.stream.Stream;
  *       lock      locked by the process that uses this directory
  *       view-7    replaced, but a reader still has it
  *       view-9    the newest view
+ *       spare-8   no view: {@link IncrementalViews} modifies it
  * </pre>
  *
  * <p>A directory with such a name and an unlocked {@code lock} was left by a killed process. Its views are deleted and never served, because
@@ -38,19 +44,24 @@ import java.util.stream.Stream;
  * itself, which the JVM grants once for all class loaders. That lock is shared, and means nothing to other processes. On Windows,
  * a directory cannot be opened, but this lock is not needed there: closing one channel keeps the locks of the others.
  */
-final class PrivateViews implements ViewLoop.Directory {
+final class PrivateViews {
     private static final String FOLLOWED = "followed-";
     private static final Pattern NAME = Pattern.compile(FOLLOWED + "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
     private static final String VIEW = "view-";
+    private static final String SPARE = "spare-";
     private static final Pattern VIEW_NAME = Pattern.compile(VIEW + "\\d+");
+    private static final Pattern TREE_NAME = Pattern.compile("(" + VIEW + "|" + SPARE + ")\\d+");
     private static final String LOCK = "lock";
 
     private final Path directory;
     private final List<FileChannel> locks = new ArrayList<>();
+    private final Consumer<String> warnings;
+    private final Set<Path> undeletable = new HashSet<>();
     private long lastNumber;
 
-    private PrivateViews(Path directory) {
+    private PrivateViews(Path directory, Consumer<String> warnings) {
         this.directory = directory;
+        this.warnings = warnings;
     }
 
     /** Creates a new directory in {@code parent}, and deletes those of killed processes. */
@@ -60,7 +71,7 @@ final class PrivateViews implements ViewLoop.Directory {
         deleteLeftovers(parent, warnings);
         Path directory = parent.resolve(FOLLOWED + UUID.randomUUID());
         creator.create(directory);
-        PrivateViews views = new PrivateViews(directory);
+        PrivateViews views = new PrivateViews(directory, warnings);
         // The file is locked before it gets its name, so nobody takes this directory for a leftover.
         Path unnamed = directory.resolve(LOCK + ".new");
         try {
@@ -108,10 +119,10 @@ final class PrivateViews implements ViewLoop.Directory {
             throw new StorageException("Cannot list " + parent + ": " + Reasons.of(e), e);
         }
         for (Path other : others) {
-            PrivateViews left = new PrivateViews(other);
+            PrivateViews left = new PrivateViews(other, warnings);
             try {
                 if (Files.exists(other.resolve(LOCK)) && left.tryLock(other.resolve(LOCK))) {
-                    left.delete(warnings);
+                    left.delete();
                 }
             } catch (NoSuchFileException e) {
                 // Somebody else has deleted the directory.
@@ -160,25 +171,38 @@ final class PrivateViews implements ViewLoop.Directory {
         }
     }
 
-    @Override
-    public Path next() throws IOException {
-        if (expired().size() >= FollowedViews.MAX_VIEWS) {
+    /** Returns the free name for the next view. */
+    Path next() throws IOException {
+        if (list(directory, VIEW_NAME).size() >= FollowedViews.MAX_VIEWS) {
             throw new IOException(
                     FollowedViews.MAX_VIEWS + " views are in use or cannot be deleted: close each lease after reading");
         }
         return directory.resolve(VIEW + ++lastNumber);
     }
 
-    @Override
-    public List<Path> expired() throws IOException {
-        return list(directory, VIEW_NAME);
+    static boolean isSpare(Path tree) {
+        return nameOf(tree).startsWith(SPARE);
+    }
+
+    static Path spareOf(Path view) {
+        return view.resolveSibling(nameOf(view).replace(VIEW, SPARE));
+    }
+
+    /** Passes each view and spare to {@code choice}, and deletes the directory that it returns, if any. */
+    void deleteViews(Function<Path, @Nullable Path> choice) throws IOException {
+        for (Path tree : list(directory, TREE_NAME)) {
+            Path chosen = choice.apply(tree);
+            if (chosen != null) {
+                Trees.deleteOldView(chosen, undeletable, warnings);
+            }
+        }
     }
 
     /** Deletes all views and this directory. If a view stays, so does the lock file, and the next {@link #create} tries again. */
-    void delete(Consumer<String> warnings) {
+    void delete() {
         try {
-            new ViewLoop<>(this, warnings).deleteUnused();
-            if (expired().isEmpty()) {
+            deleteViews(tree -> tree);
+            if (list(directory, TREE_NAME).isEmpty()) {
                 Files.deleteIfExists(directory.resolve(LOCK));
                 unlock(); // Windows may keep the name of a deleted file until the file is closed
                 Files.deleteIfExists(directory);

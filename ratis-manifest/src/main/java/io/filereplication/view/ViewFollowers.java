@@ -1,6 +1,7 @@
 package io.filereplication.view;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.FileReplication.View;
 import io.filereplication.FollowedViews;
 import io.filereplication.Lsn;
@@ -11,17 +12,17 @@ import io.filereplication.log.Reasons;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;
-import io.filereplication.view.ViewLoop.Made;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
@@ -29,16 +30,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The open {@link FollowedViews} of one group. Each runs a pass of its {@link ViewLoop} when a file with its prefix changes or an old view
- * loses its last reader. Only a pass that could not make its view sets a timer, so an idle follower has no thread and polls nothing.
+ * The open {@link FollowedViews} of one group. Each runs a pass when a file with its prefix changes or an old view
+ * loses its last reader: it makes one view for all changes since the last one, swaps it in, and removes the views that no reader needs.
+ * Only a pass that could not make its view sets a timer, so an idle follower has no thread and polls nothing.
  *
  * <p>Not for programs. Thread-safe. With a timer, the methods of {@link ManifestListener} never block.
  */
 public final class ViewFollowers implements ManifestListener {
     private static final Logger LOG = LoggerFactory.getLogger(ViewFollowers.class);
     private static final Backoff RETRY = new Backoff(Duration.ofMillis(20), Duration.ofSeconds(1));
-    private static final Duration MIN_REST = Duration.ofMillis(20);
-    /** A follower rests this many times as long as its last pass took, because the node publishes nothing while it links a view. */
+    private static final Duration MIN_REST = Duration.ofMillis(1);
+    /** A follower rests this many times as long as its last pass took, which limits its share of a processor. */
     private static final int REST_FACTOR = 3;
     /** Waiting for files or for a leader is normal, and is logged only after this time. */
     private static final Duration QUIET_WAIT = Duration.ofMinutes(1);
@@ -56,11 +58,37 @@ public final class ViewFollowers implements ManifestListener {
         void create(Path directory) throws StorageException;
     }
 
-    /** Makes the views of one prefix. Throws {@link StorageException.Kind#BUSY} instead of waiting for a file or a leader. */
-    public interface Source extends ViewLoop.Source<View, StorageException> {
-        /** Releases the files of an unfinished view. */
+    /** Makes the views of one prefix. */
+    public interface Source {
+        /**
+         * Makes a view in the new {@code directory}, or returns null if it would equal {@code shown}. Throws {@link
+         * StorageException.Kind#BUSY} instead of waiting for a file or a leader.
+         */
+        @Nullable
+        View make(Path directory, @Nullable View shown) throws StorageException, IOException;
+
+        /** Notes an edit with the prefix; null if any file may have changed. The apply thread calls this method, so it must not block. */
+        default void note(@Nullable Edit edit) {}
+
+        /** Returns true if the last view lacks an edit that was noted. */
+        default boolean isBehind() {
+            return false;
+        }
+
+        /** Offers a directory without leases for reuse. Returns the directory that the caller must delete instead, or null. */
+        default @Nullable Path reuse(Path unused) {
+            return unused;
+        }
+
+        /** Releases the files of an unfinished view, and reuses none of the present directories. */
         default void close() {}
     }
+
+    /** The log entry at {@code index} gives the path an entry, or none. An index of -1 means that only the file on this disk has changed. */
+    public record Edit(long index, FilePath path, @Nullable FileEntry entry) {}
+
+    /** A view on the disk. */
+    record Made(Path directory, View view) {}
 
     /**
      * Creates an instance without followers.
@@ -89,29 +117,37 @@ public final class ViewFollowers implements ManifestListener {
         log.warn(LOG, "{}", sentence);
     }
 
-    /** Wakes the followers whose prefix has one of these files. */
-    public void changed(List<FileEntry> files) {
+    private void tell(Edit edit) {
         for (Follower follower : followers) {
-            if (files.stream().anyMatch(file -> file.path().isListedWith(follower.prefix))) {
+            if (edit.path().isListedWith(follower.prefix)) {
+                follower.source.note(edit);
                 follower.wake();
             }
         }
     }
 
+    /** The file at {@code path} has changed on this disk. */
+    public void published(FilePath path) {
+        tell(new Edit(-1, path, null));
+    }
+
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
-        changed(puts);
-        changed(deletes);
+        deletes.forEach(file -> tell(new Edit(at.index(), file.path(), null)));
+        puts.forEach(file -> tell(new Edit(at.index(), file.path(), file)));
     }
 
     @Override
     public void attributesChanged(FileEntry entry) {
-        changed(List.of(entry));
+        tell(new Edit(entry.lsn().index(), entry.path(), entry));
     }
 
     @Override
     public void replaced() {
-        followers.forEach(Follower::wake);
+        for (Follower follower : followers) {
+            follower.source.note(null);
+            follower.wake();
+        }
     }
 
     /** Makes no more views, and waits for those that are being linked. The last views stay until their followers are closed. */
@@ -134,7 +170,6 @@ public final class ViewFollowers implements ManifestListener {
         private final String prefix;
         private final PrivateViews views;
         private final Source source;
-        private final ViewLoop<View> loop;
         private final List<Callback> callbacks = new CopyOnWriteArrayList<>();
 
         /** Held during a pass, but not during a callback. Guards the disk and the fields up to {@link #isDeleted}. */
@@ -142,10 +177,10 @@ public final class ViewFollowers implements ManifestListener {
 
         private Duration retryPause = Duration.ZERO;
         private @Nullable Cancellable retry;
-        private Duration waited = Duration.ZERO;
+        private long failingSinceNanos;
         private boolean isDeleted;
 
-        /** Guards the next three fields. The apply thread takes this lock, so it is not the object that the application holds. */
+        /** Guards the next five fields. The apply thread takes this lock, so it is not the object that the application holds. */
         private final Object monitor = new Object();
         /** True from the start of a pass until the end of the rest that follows it. */
         private boolean isBusy;
@@ -154,13 +189,16 @@ public final class ViewFollowers implements ManifestListener {
         /** The reason why the last pass made no view. */
         private @Nullable StorageException failure;
 
+        private @Nullable Made current;
+        /** The number of leases of each view that has any. Only the current view gets new ones, so an unused view stays unused. */
+        private final Map<Path, Integer> readers = new HashMap<>();
+
         private volatile boolean isClosed;
 
         Follower(String prefix, PrivateViews views, Source source) {
             this.prefix = prefix;
             this.views = views;
             this.source = source;
-            this.loop = new ViewLoop<>(views, ViewFollowers.this::warn);
         }
 
         void wake() {
@@ -186,10 +224,13 @@ public final class ViewFollowers implements ManifestListener {
                 isDue = false;
             }
             long begun = rests.nanoTime();
+            boolean hadView = current() != null;
             try {
                 pass();
             } finally {
-                rests.schedule(MIN_REST.plusNanos(REST_FACTOR * (rests.nanoTime() - begun)), this::rested);
+                // The first view links every file, which says nothing about the cost of the next one.
+                long nanos = hadView || current() == null ? rests.nanoTime() - begun : 0;
+                rests.schedule(MIN_REST.plusNanos(REST_FACTOR * nanos), this::rested);
             }
         }
 
@@ -229,26 +270,39 @@ public final class ViewFollowers implements ManifestListener {
 
         private boolean refresh() {
             try {
-                boolean isNew = loop.pass(source) != null;
+                removeUnused();
+                Made before = current();
+                Path directory = views.next();
+                View view = source.make(directory, before == null ? null : before.view());
+                if (view != null) {
+                    synchronized (monitor) {
+                        current = new Made(directory, view);
+                    }
+                    removeUnused();
+                }
                 // A view that had to wait has the log index of an earlier pass, and lacks the changes since.
-                retry = retryPause.isZero() || timer == null ? null : timer.schedule(Duration.ZERO, this::wake);
+                boolean isBehind = !retryPause.isZero() || source.isBehind();
+                retry = isBehind && timer != null ? timer.schedule(Duration.ZERO, this::wake) : null;
                 retryPause = Duration.ZERO;
-                waited = Duration.ZERO;
                 setFailure(null);
-                return isNew;
+                return view != null;
             } catch (StorageException e) {
                 failed(e);
             } catch (IOException | RuntimeException e) {
-                source.close();
                 failed(new StorageException("Cannot make a view in " + views + ": " + Reasons.of(e), e));
             }
             return false;
         }
 
         private void failed(StorageException why) {
+            if (why.kind() != StorageException.Kind.BUSY) {
+                source.close();
+                removeUnused(); // frees the space at once if the disk is full
+            }
             setFailure(why);
-            waited = waited.plus(retryPause);
-            if (why.kind() != StorageException.Kind.BUSY || waited.compareTo(QUIET_WAIT) >= 0) {
+            long now = timer == null ? 0 : timer.nanoTime();
+            failingSinceNanos = retryPause.isZero() ? now : failingSinceNanos;
+            if (why.kind() != StorageException.Kind.BUSY || now - failingSinceNanos >= QUIET_WAIT.toNanos()) {
                 log.failure(LOG, "no new view of '{}' was made; will retry. {}", prefix, why.getMessage());
             }
             retryPause = RETRY.after(retryPause);
@@ -266,15 +320,35 @@ public final class ViewFollowers implements ManifestListener {
                 return;
             }
             source.close();
-            if (isClosed && loop.retire()) {
-                isDeleted = true;
-                views.delete(ViewFollowers.this::warn);
-                return;
+            synchronized (monitor) {
+                current = isClosed ? null : current;
+                isDeleted = isClosed && readers.isEmpty();
             }
+            if (isDeleted) {
+                views.delete();
+            } else {
+                removeUnused();
+            }
+        }
+
+        private void removeUnused() {
             try {
-                loop.deleteUnused();
+                views.deleteViews(view -> isUsed(view) ? null : source.reuse(view));
             } catch (IOException e) {
                 log.failure(LOG, "cannot delete the old views in {}", views, e);
+            }
+        }
+
+        private @Nullable Made current() {
+            synchronized (monitor) {
+                return current;
+            }
+        }
+
+        private boolean isUsed(Path view) {
+            synchronized (monitor) {
+                return readers.containsKey(view)
+                        || (current != null && current.directory().equals(view));
             }
         }
 
@@ -292,7 +366,7 @@ public final class ViewFollowers implements ManifestListener {
                 if (isClosed) {
                     throw new IllegalStateException("The views of '" + prefix + "' were closed");
                 }
-                Made<View> newest = loop.current();
+                Made newest = current;
                 // An empty view needs no links, so it succeeds on a file system where no other view ever will.
                 if (failure != null
                         && failure.kind() == StorageException.Kind.NO_LINKS
@@ -300,9 +374,9 @@ public final class ViewFollowers implements ManifestListener {
                         && newest.view().files().isEmpty()) {
                     throw new StorageException(failure.kind(), String.valueOf(failure.getMessage()), failure);
                 }
-                Made<View> view = loop.acquire();
-                if (view != null) {
-                    return new ViewLease(view);
+                if (newest != null) {
+                    readers.merge(newest.directory(), 1, Integer::sum);
+                    return new ViewLease(newest);
                 }
                 String none = "There is no view of '" + prefix + "' yet";
                 if (isNodeClosed) {
@@ -334,10 +408,10 @@ public final class ViewFollowers implements ManifestListener {
         }
 
         private final class ViewLease implements Lease {
-            private final Made<View> made;
-            private final AtomicBoolean isReleased = new AtomicBoolean();
+            private final Made made;
+            private boolean isReleased;
 
-            ViewLease(Made<View> made) {
+            ViewLease(Made made) {
                 this.made = made;
             }
 
@@ -353,8 +427,15 @@ public final class ViewFollowers implements ManifestListener {
 
             @Override
             public void close() {
-                if (isReleased.getAndSet(true) || !loop.release(made)) {
-                    return;
+                synchronized (monitor) {
+                    if (isReleased) {
+                        return;
+                    }
+                    isReleased = true;
+                    readers.computeIfPresent(directory(), (path, count) -> count == 1 ? null : count - 1);
+                    if (isUsed(directory())) {
+                        return;
+                    }
                 }
                 if (isClosed || isNodeClosed) {
                     pass(); // the timer may have ended
@@ -399,7 +480,7 @@ public final class ViewFollowers implements ManifestListener {
             }
 
             private synchronized boolean takeNewView() {
-                Made<View> newest = isClosed ? null : loop.current();
+                Made newest = isClosed ? null : current();
                 Path directory = newest == null ? null : newest.directory();
                 isRunning = directory != null && !directory.equals(told);
                 told = directory;

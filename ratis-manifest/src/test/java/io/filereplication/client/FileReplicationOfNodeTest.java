@@ -4,16 +4,30 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
 import io.filereplication.StorageException;
+import io.filereplication.disk.CopiedViews;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
+import java.io.ByteArrayInputStream;
+import java.nio.channels.Channels;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -27,6 +41,7 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
     @TempDir
     static Path directory;
 
+    private static final int CHANGES = 20;
     private static final Heard HEARD = new Heard();
     private static FileReplicationNode node;
 
@@ -73,6 +88,59 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
                 .isInstanceOf(StorageException.class)
                 .hasMessageContaining("inside the storage root");
         assertThat(inside.getParent()).doesNotExist();
+    }
+
+    /** Each change rewrites one file, and moves the other one to a name that was a directory before, or the reverse. */
+    @Test
+    void concurrentReadersSeeWholeChangesThatStay() throws Exception {
+        ExecutorService threads = Executors.newCachedThreadPool();
+        try (FollowedViews views = files().follow("busy/", outside.resolve("views"))) {
+            List<Callable<Void>> tasks = new ArrayList<>();
+            for (String writer : List.of("busy/1/", "busy/2/")) {
+                tasks.add(() -> write(writer));
+                tasks.add(() -> read(views, writer));
+            }
+            for (Future<Void> task : threads.invokeAll(tasks, LONG.toSeconds(), TimeUnit.SECONDS)) {
+                task.get();
+            }
+        } finally {
+            threads.shutdownNow();
+        }
+    }
+
+    private Void write(String prefix) throws Exception {
+        FileEntry moved = put(prefix + "first", "moved");
+        for (int i = 0; i < CHANGES; i++) {
+            FilePath target = FilePath.of(prefix + (i % 2 == 0 ? "x" : "x/y"));
+            try (FileChange change = files().change()) {
+                change.move(moved, target);
+                change.put(
+                        FilePath.of(prefix + "count"),
+                        Channels.newChannel(new ByteArrayInputStream(new byte[] {(byte) i})),
+                        Attributes.NONE);
+                change.commit();
+            }
+            moved = files().get(target);
+        }
+        return null;
+    }
+
+    private static Void read(FollowedViews views, String prefix) throws Exception {
+        for (int count = -1; count < CHANGES - 1; ) {
+            try (FollowedViews.Lease lease = views.acquire(LONG)) {
+                Map<String, byte[]> files = CopiedViews.read(lease.directory());
+                assertThat(files.keySet())
+                        .containsExactlyInAnyOrderElementsOf(lease.view().files().stream()
+                                .map(file -> file.path().value())
+                                .toList());
+                if (files.containsKey(prefix + "count")) {
+                    count = files.get(prefix + "count")[0];
+                    assertThat(files).containsKey(prefix + (count % 2 == 0 ? "x" : "x/y"));
+                }
+                assertThat(CopiedViews.read(lease.directory())).containsExactlyEntriesOf(files);
+            }
+        }
+        return null;
     }
 
     @Test

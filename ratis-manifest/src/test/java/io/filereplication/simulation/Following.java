@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * An application that follows a prefix during one burst. Each view that its callback gets is the manifest at one index, and the last one is
- * current. The directories are real, but the links are only recorded.
+ * current. The directories are real, and have copies of the simulated files.
  */
 final class Following {
     private static final long POLL_NANOS = 500_000_000L;
@@ -66,6 +66,7 @@ final class Following {
             if (!Files.isDirectory(lease.directory())) {
                 violated("a view was deleted although it has a lease");
             }
+            Reads.requireView(node, prefix, lease.view(), lease.directory());
             newest = lease.view();
         } catch (StorageException | InterruptedException e) {
             violated("a callback cannot acquire its new view: " + e);

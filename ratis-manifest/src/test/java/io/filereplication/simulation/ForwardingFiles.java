@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -162,8 +163,13 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public boolean link(List<FileEntry> entries, Path directory) throws StorageException {
-        return files.link(entries, directory);
+    public boolean link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
+        return files.link(entries, directory, created);
+    }
+
+    @Override
+    public void watchPublished(Consumer<FilePath> watcher) {
+        files.watchPublished(watcher);
     }
 
     @Override

@@ -239,8 +239,8 @@ final class SimulatedDisk implements Disk {
     }
 
     @Override
-    public void show(Map<String, String> links, Path directory) throws StorageException {
-        node.showView(directory, read("show", "", () -> {
+    public void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
+        node.showView(directory, created, read("show", "", () -> {
             if (!node.hasLinks() && !links.isEmpty()) {
                 throw new StorageException(StorageException.Kind.NO_LINKS, "One name for each file");
             }

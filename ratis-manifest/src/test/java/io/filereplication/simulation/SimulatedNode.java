@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.disk.CopiedViews;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.SpaceReservations;
@@ -349,16 +350,19 @@ final class SimulatedNode {
         return hasLinks;
     }
 
-    /** The store has linked these files into a directory. A directory with an absolute path is also created, without its files. */
-    void showView(Path directory, Map<String, byte[]> files) throws StorageException {
-        if (directory.isAbsolute() && !directory.toFile().mkdir()) {
-            throw new StorageException("Cannot create " + directory);
+    /** The store has linked these files into a view. A view with an absolute path is real, because its follower modifies it. */
+    void showView(Path directory, Set<String> created, Map<String, byte[]> files) throws StorageException {
+        if (directory.isAbsolute()) {
+            CopiedViews.write(directory, created, files);
+        } else {
+            views.computeIfAbsent(directory, unused -> new HashMap<>()).putAll(files);
         }
-        views.put(directory, files);
     }
 
     Map<String, byte[]> viewAt(Path directory) {
-        return Objects.requireNonNull(views.get(directory), "No such view");
+        return directory.isAbsolute()
+                ? CopiedViews.read(directory)
+                : Objects.requireNonNull(views.get(directory), "No such view");
     }
 
     /** True if each read of a file's bytes returns a flipped bit. The bytes on the disk are right. */

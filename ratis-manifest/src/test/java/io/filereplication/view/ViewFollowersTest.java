@@ -16,7 +16,6 @@ import io.filereplication.StorageException;
 import io.filereplication.client.InMemoryFileReplication;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.ManualScheduler;
-import io.filereplication.view.ViewLoop.Made;
 import java.io.File;
 import java.io.IOException;
 import java.net.URL;
@@ -70,7 +69,7 @@ class ViewFollowersTest {
     }
 
     private FollowedViews follow() throws StorageException {
-        return followers.follow("sales/", directory, (next, unless) -> {
+        return followers.follow("sales/", directory, (next, before) -> {
             passes++;
             long shown = begun == 0 ? index : begun;
             if (failure != null) {
@@ -78,11 +77,11 @@ class ViewFollowersTest {
                 throw failure;
             }
             begun = 0;
-            if (shown == unless) {
+            if (before != null && shown == before.logIndex()) {
                 return null;
             }
             create(next);
-            return new Made<>(next, new View(shown, List.of(), 0), shown);
+            return new View(shown, List.of(), 0);
         });
     }
 
@@ -288,6 +287,7 @@ class ViewFollowersTest {
     private Path leftover(String name) throws IOException {
         Path left = directory.resolve(name);
         Files.writeString(Files.createDirectories(left.resolve("view-3/sales")).resolve("a"), "rows");
+        Files.writeString(Files.createDirectories(left.resolve("spare-2/sales")).resolve("a"), "half reused");
         Files.createFile(left.resolve("lock"));
         return left;
     }

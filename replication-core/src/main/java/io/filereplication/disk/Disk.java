@@ -126,12 +126,13 @@ public interface Disk extends AutoCloseable {
     void link(String name, String other) throws StorageException;
 
     /**
-     * Creates a directory outside the root with hard links to files.
+     * Adds hard links to a view, which is a directory outside the root. If that fails, the view is deleted.
      *
      * @param links for each relative path in the directory, the name of the file below the root
-     * @throws StorageException if the directory exists or is on another file system; nothing is left behind
+     * @param created the directories that the view has, with "" for itself; empty for a new view. Gets those that this call creates
+     * @throws StorageException if a new view exists already, or the view is on another file system
      */
-    default void show(Map<String, String> links, Path directory) throws StorageException {
+    default void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
         throw new StorageException(StorageException.Kind.NO_LINKS, this + " cannot create a view in " + directory);
     }
 

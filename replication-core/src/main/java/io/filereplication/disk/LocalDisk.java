@@ -31,7 +31,6 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -576,9 +575,9 @@ public final class LocalDisk implements Disk {
     }
 
     @Override
-    public void show(Map<String, String> links, Path directory) throws StorageException {
+    public void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
         Path target = directory.toAbsolutePath().normalize();
-        boolean made = false;
+        boolean made = !created.add("");
         boolean whole = false;
         try {
             Path above = Objects.requireNonNull(target.getParent(), "the directory above")
@@ -587,11 +586,12 @@ public final class LocalDisk implements Disk {
                 throw new StorageException("A view cannot be inside the storage root " + root
                         + ", which has only registered files: choose a directory outside");
             }
-            Files.createDirectory(target);
-            made = true;
-            Set<String> directories = new HashSet<>();
+            if (!made) {
+                Files.createDirectory(target);
+                made = true;
+            }
             for (Map.Entry<String, String> each : links.entrySet()) {
-                Files.createLink(Trees.createParents(target, each.getKey(), directories), place(each.getValue()));
+                Files.createLink(Trees.createParents(target, each.getKey(), created), place(each.getValue()));
             }
             whole = true;
         } catch (FileAlreadyExistsException e) {
@@ -617,7 +617,7 @@ public final class LocalDisk implements Disk {
             throw noLinks(target, e);
         } finally {
             if (made && !whole) {
-                deleteTree(target);
+                Trees.deleteUnfinishedView(target);
             }
         }
     }
@@ -643,14 +643,6 @@ public final class LocalDisk implements Disk {
         } catch (IOException e) {
             failure.addSuppressed(e);
             return false;
-        }
-    }
-
-    private static void deleteTree(Path directory) throws StorageException {
-        try {
-            Trees.delete(directory);
-        } catch (IOException e) {
-            throw new StorageException("Cannot delete the unfinished view " + directory + ": delete it yourself", e);
         }
     }
 

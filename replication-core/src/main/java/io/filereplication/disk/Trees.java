@@ -1,5 +1,7 @@
 package io.filereplication.disk;
 
+import io.filereplication.StorageException;
+import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
@@ -8,6 +10,7 @@ import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.Set;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Fills, walks and deletes directory trees. Follows no link, and keeps no list in memory. Each method blocks. */
@@ -57,6 +60,28 @@ public final class Trees {
     public static String twin(Object place) {
         return place
                 + " exists under another spelling, which its disk takes for the same name: rename or delete one of the two";
+    }
+
+    /** Like {@link #delete}, with a failure for users. */
+    public static void deleteUnfinishedView(Path view) throws StorageException {
+        try {
+            delete(view);
+        } catch (IOException e) {
+            throw new StorageException("Cannot delete the unfinished view " + view + ": delete it yourself", e);
+        }
+    }
+
+    /** Deletes an old view. A failure must not stop newer views, so it is only a warning, unless {@code reported} has the view already. */
+    public static void deleteOldView(Path view, Set<Path> reported, Consumer<String> warnings) {
+        try {
+            delete(view);
+            reported.remove(view);
+        } catch (IOException e) {
+            if (reported.add(view)) {
+                warnings.accept(
+                        "The old view " + view + " cannot be deleted (" + Reasons.of(e) + "): delete it yourself");
+            }
+        }
     }
 
     /** Deletes as much of the tree as possible, and then throws the first failure. A missing tree is no failure. */

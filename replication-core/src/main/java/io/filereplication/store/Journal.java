@@ -30,7 +30,9 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
@@ -88,6 +90,9 @@ final class Journal implements AutoCloseable {
     private static final int READ_BYTES = 64 << 10;
     /** Maximum number of files per record in a beginning. */
     private static final int FILES_AT_A_TIME = 1_000;
+
+    /** See {@link LocalFiles#watchPublished}. */
+    final List<Consumer<FilePath>> watchers = new CopyOnWriteArrayList<>();
 
     private final Disk disk;
     private final GroupId group;
@@ -565,6 +570,7 @@ final class Journal implements AutoCloseable {
         synchronized (index) {
             index.replace(file == null ? published.remove(path) : published.put(path, file), file);
         }
+        watchers.forEach(watcher -> watcher.accept(path));
     }
 
     /**

@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Disk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.trash.TrashLimits;
 import java.nio.file.Path;
@@ -15,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
@@ -221,14 +223,15 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<FileEntry> allPublished();
 
     /**
-     * Creates a directory with hard links to these files under their paths, whether they are published or kept. The files use disk
-     * space until the directory is deleted.
+     * Adds hard links to these files to a view, whether they are published or kept. The files use disk space until the view is deleted.
+     * No switch runs meanwhile, so pass a long list in slices. {@link Disk#show} describes the other parameters and the failures.
      *
-     * @param directory must not exist, and be outside the storage root on the same file system
      * @return false if a file is not on this node; nothing was done then
-     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the directory is on another file system
      */
-    boolean link(List<FileEntry> files, Path directory) throws StorageException;
+    boolean link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
+
+    /** Tells {@code watcher} of each path that gets or loses its file, or whose file is doubted or repaired. It must not block or do I/O. */
+    void watchPublished(Consumer<FilePath> watcher);
 
     /** Returns the inode that {@link #link} would link for each file, in order; 0 if the file is not here. Waits for a running switch. */
     long[] inodes(List<FileEntry> files);

@@ -748,7 +748,12 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public boolean link(List<FileEntry> files, Path directory) throws StorageException {
+    public void watchPublished(Consumer<FilePath> watcher) {
+        journal.watchers.add(watcher);
+    }
+
+    @Override
+    public boolean link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
         List<Kept> used = new ArrayList<>();
         switching.lock();
         try {
@@ -768,7 +773,7 @@ public final class Store implements LocalFiles {
                 }
                 links.put(file.path().value(), source);
             }
-            disk.show(links, directory);
+            disk.show(links, directory, created);
             return true;
         } finally {
             used.forEach(kept::release);

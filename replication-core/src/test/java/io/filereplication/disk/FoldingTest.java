@@ -97,7 +97,7 @@ final class FoldingTest {
             create("other");
             Path view = system.getPath("/view");
 
-            assertThatThrownBy(() -> disk.show(Map.of(one, "one", other, "other"), view))
+            assertThatThrownBy(() -> disk.show(Map.of(one, "one", other, "other"), view, new HashSet<>()))
                     .isInstanceOf(StorageException.class)
                     .hasMessageContaining("another spelling");
             assertThat(view).doesNotExist();

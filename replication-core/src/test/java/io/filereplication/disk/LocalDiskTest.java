@@ -298,10 +298,11 @@ final class LocalDiskTest extends DiskContract {
             register(store, published, CONTENT);
             register(store, entry("sales/a", bytes("new"), 3), bytes("new"));
             long before = store.lastSwitch();
-            assertThat(store.link(List.of(published, entry("sales/c", CONTENT, 4)), view))
+            assertThat(store.link(List.of(published, entry("sales/c", CONTENT, 4)), view, new HashSet<>()))
                     .isFalse();
             assertThat(view).doesNotExist();
-            assertThat(store.link(List.of(replaced, published), view)).isTrue();
+            assertThat(store.link(List.of(replaced, published), view, new HashSet<>()))
+                    .isTrue();
             assertThat(store.lastSwitch()).isEqualTo(before);
 
             register(store, entry("sales/b", bytes("new"), 5), bytes("new"));
@@ -318,16 +319,18 @@ final class LocalDiskTest extends DiskContract {
             register(store, entry("a", CONTENT, 1), CONTENT);
             register(store, entry("b", CONTENT, 2), CONTENT);
             List<FileEntry> all = store.allPublished();
-            assertThatThrownBy(() -> store.link(all, root().resolve("view")))
+            assertThatThrownBy(() -> store.link(all, root().resolve("view"), new HashSet<>()))
                     .hasMessageContaining("cannot be inside the storage root");
-            assertThatThrownBy(() -> store.link(all, temporary)).hasMessageContaining("already");
-            assertThatThrownBy(() -> store.link(all, temporary.resolve("none/view")))
+            assertThatThrownBy(() -> store.link(all, temporary, new HashSet<>()))
+                    .hasMessageContaining("already");
+            assertThatThrownBy(() -> store.link(all, temporary.resolve("none/view"), new HashSet<>()))
                     .hasMessageContaining("none");
-            assertThatThrownBy(() -> store.link(all, temporary.resolve("x".repeat(300))))
+            assertThatThrownBy(() -> store.link(all, temporary.resolve("x".repeat(300)), new HashSet<>()))
                     .hasMessageContaining("Cannot create")
                     .hasMessageNotContaining("hard links");
             Files.delete(root().resolve("b"));
-            assertThatThrownBy(() -> store.link(all, temporary.resolve("view"))).isInstanceOf(StorageException.class);
+            assertThatThrownBy(() -> store.link(all, temporary.resolve("view"), new HashSet<>()))
+                    .isInstanceOf(StorageException.class);
             assertThat(temporary.resolve("view")).doesNotExist();
         }
     }

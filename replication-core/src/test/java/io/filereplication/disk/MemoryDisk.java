@@ -4,6 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import java.nio.ByteBuffer;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -51,6 +52,14 @@ public final class MemoryDisk implements Disk {
         /** Called before an fsync, when a power loss can do the most damage. */
         void syncs(MemoryDisk disk);
     }
+
+    /** Listens to the links of views. */
+    public interface ViewWatcher {
+        /** Called after these paths were added to a view. An exception fails that call. */
+        void shown(Set<String> paths) throws StorageException;
+    }
+
+    public volatile ViewWatcher viewWatcher = paths -> {};
 
     private static final long UNBOUNDED = 1L << 40;
     private static final byte[] ZEROS = new byte[1 << 10];
@@ -838,6 +847,14 @@ public final class MemoryDisk implements Disk {
         }
         step("link " + name + " " + other);
         change(new Change(other, null, node));
+    }
+
+    @Override
+    public void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
+        Map<String, byte[]> files = new HashMap<>();
+        links.forEach((path, name) -> files.put(path, Objects.requireNonNull(bytes(name), name)));
+        CopiedViews.write(directory, created, files);
+        viewWatcher.shown(links.keySet());
     }
 
     @Override

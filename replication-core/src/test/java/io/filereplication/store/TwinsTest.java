@@ -16,6 +16,7 @@ import io.filereplication.store.LocalFiles.Result;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -262,7 +263,8 @@ final class TwinsTest {
         disk.remove(removed.path());
         pull("A", "two");
 
-        assertThat(store.link(List.of(removed), Path.of("view"))).isFalse();
+        assertThat(store.link(List.of(removed), Path.of("view"), new HashSet<>()))
+                .isFalse();
         store.remove(deregister("a"));
         assertThat(onDisk()).isEqualTo(Map.of("A", "two"));
     }

@@ -1,16 +1,23 @@
 package io.filereplication.cli.read;
 
+import io.filereplication.disk.Trees;
 import io.filereplication.time.Ticker;
-import io.filereplication.view.ViewLoop;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
+import java.util.LongSummaryStatistics;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -19,18 +26,20 @@ import java.util.stream.Stream;
  * <pre>
  *   current -> view-7310000   the newest view
  *   view-7310000              made after this directory was followed for 7,310 s
- *   view-4000000              is deleted an hour after the next view was made
+ *   view-4000000              is deleted when the next view is older than --keep
+ *   .view-28401937            unfinished
  *   .followed                 7315000
  * </pre>
  *
  * <p>The numbers are milliseconds during which a command followed this directory. They only grow. The wall clock can jump, and an
  * old view could then be deleted at once. Earlier builds named their views after the wall clock. The count then goes on from the
  * highest of these numbers.
+ *
+ * <p>The replaced views have a budget: a tenth of the disk's bytes, and a tenth of its inodes. Once they use half of it, new views are spaced
+ * so that the other half lasts until the present ones have expired.
  */
-final class LinkedViews implements ViewLoop.Directory {
+final class LinkedViews {
     static final String CURRENT = "current";
-    /** An old view stays this long for readers that still use it. */
-    static final Duration RETENTION = Duration.ofHours(1);
 
     private static final String VIEW = "view-";
     private static final String FOLLOWED = ".followed";
@@ -38,7 +47,20 @@ final class LinkedViews implements ViewLoop.Directory {
     /** Estimated duration of a start. Adding it lets the count grow even if each run is short. */
     private static final long START_MILLIS = 1_000;
 
+    private static final int BUDGET_PART = 10;
+    /** Java cannot count the inodes of a disk. This is the default of ext4, and other file systems have more. */
+    private static final long BYTES_PER_INODE = 16 << 10;
+
     private final Path directory;
+    /** An old view stays this long for readers that still use it. */
+    private final long keepMillis;
+
+    private final double budgetBytes;
+    private final Consumer<String> warnings;
+    private final Set<Path> undeletable = new HashSet<>();
+    /** The share of the budget that a replaced view uses, by its number. */
+    private final Map<Long, Double> shares = new HashMap<>();
+
     private final Ticker clock;
     private final long begunNanos;
     private final long begunMillis;
@@ -47,12 +69,16 @@ final class LinkedViews implements ViewLoop.Directory {
 
     private long savedMillis = -SAVE_MILLIS;
 
-    /** Creates the directory if it does not exist. */
-    LinkedViews(Path directory, Ticker clock) throws IOException {
-        this.directory = Files.createDirectories(directory);
+    /** {@code diskBytes} is the size of the disk that has the existing {@code directory}. */
+    LinkedViews(Path directory, Duration keep, long diskBytes, Ticker clock, Consumer<String> warnings)
+            throws IOException {
+        this.directory = directory;
+        this.keepMillis = keep.toMillis();
+        this.budgetBytes = diskBytes > 0 ? (double) diskBytes / BUDGET_PART : Double.MAX_VALUE;
+        this.warnings = warnings;
         this.clock = clock;
         this.begunNanos = clock.nanoTime();
-        long highest = numbers().stream().reduce(0L, Math::max);
+        long highest = numbers(VIEW).stream().reduce(0L, Math::max);
         long followed = savedTime();
         this.begunMillis = Math.max(highest, followed) + START_MILLIS;
         this.firstMillis = followed == 0 ? begunMillis : 0;
@@ -64,12 +90,12 @@ final class LinkedViews implements ViewLoop.Directory {
         return text.matches("\\d{1,18}") ? Long.parseLong(text) : 0;
     }
 
-    /** The numbers of all views, in the order in which they were made. */
-    private List<Long> numbers() throws IOException {
+    /** The numbers of all views whose names begin with {@code kind}, in the order in which they were made. */
+    private List<Long> numbers(String kind) throws IOException {
         try (Stream<Path> all = Files.list(directory)) {
             return all.map(each -> each.getFileName().toString())
-                    .filter(name -> name.matches(VIEW + "\\d{1,18}"))
-                    .map(name -> Long.parseLong(name.substring(VIEW.length())))
+                    .filter(name -> name.matches(Pattern.quote(kind) + "\\d{1,18}"))
+                    .map(name -> Long.parseLong(name.substring(kind.length())))
                     .sorted()
                     .toList();
         }
@@ -79,10 +105,9 @@ final class LinkedViews implements ViewLoop.Directory {
         return begunMillis + TimeUnit.NANOSECONDS.toMillis(clock.nanoTime() - begunNanos);
     }
 
-    @Override
-    public Path next() throws IOException {
-        long highest = numbers().stream().reduce(0L, Math::max);
-        return directory.resolve(VIEW + Math.max(now(), highest + 1));
+    /** Returns a name for an unfinished view. It is a new one each time, because the node may still work on a request that has failed. */
+    Path next() {
+        return directory.resolve("." + VIEW + (UUID.randomUUID().getLeastSignificantBits() >>> 8));
     }
 
     /** The link to the newest view. */
@@ -90,34 +115,77 @@ final class LinkedViews implements ViewLoop.Directory {
         return directory.resolve(CURRENT);
     }
 
-    /** Points the link {@code current} to {@code view} in one atomic step, so readers always find a directory. */
-    @Override
-    public void makeCurrent(Path view) throws IOException {
+    /** Gives a finished view its name, and returns it. Points the link {@code current} to it in one atomic step, so readers always find a directory. */
+    Path makeCurrent(Path finished) throws IOException {
+        Path view = view(Math.max(now(), numbers(VIEW).stream().reduce(0L, Math::max) + 1));
         Path link = directory.resolve("." + CURRENT);
         Files.deleteIfExists(link);
-        Files.createSymbolicLink(link, view.getFileName());
+        Files.createSymbolicLink(link, view.getFileName()); // first, because this step fails on a full disk
+        Files.move(finished, view);
         Files.move(link, current(), StandardCopyOption.ATOMIC_MOVE);
+        return view;
     }
 
-    /** Returns the views that were replaced more than an hour ago, but never the one to which {@code current} points. */
-    @Override
-    public List<Path> expired() throws IOException {
-        List<Path> expired = new ArrayList<>();
+    private Path view(long number) {
+        return directory.resolve(VIEW + number);
+    }
+
+    /** Deletes unfinished views, and those that were replaced long enough ago, but never the one to which {@code current} points. */
+    void deleteExpired() throws IOException {
+        for (long number : numbers("." + VIEW)) {
+            Trees.deleteOldView(directory.resolve("." + VIEW + number), undeletable, warnings);
+        }
         Path current = Files.isSymbolicLink(current()) ? Files.readSymbolicLink(current()) : current();
         long now = now();
-        List<Long> made = numbers();
+        List<Long> made = numbers(VIEW);
         for (int i = 0; i + 1 < made.size(); i++) {
-            Path view = directory.resolve(VIEW + made.get(i));
+            Path view = view(made.get(i));
             // A view was current until the next one was made.
             long replaced = Math.max(made.get(i + 1), firstMillis);
-            if (now - replaced > RETENTION.toMillis() && !view.getFileName().equals(current.getFileName())) {
-                expired.add(view);
+            if (now - replaced > keepMillis && !view.getFileName().equals(current.getFileName())) {
+                Trees.deleteOldView(view, undeletable, warnings);
             }
         }
         if (now - savedMillis >= SAVE_MILLIS) {
             save(now);
         }
-        return expired;
+    }
+
+    /** Returns the time until the budget allows the next view; 0 if it does now. */
+    long delayMillis() throws IOException {
+        List<Long> made = numbers(VIEW);
+        int replaced = made.size() - 1;
+        shares.keySet().retainAll(new HashSet<>(made));
+        if (replaced < 1) {
+            return 0;
+        }
+        shares.computeIfAbsent(made.get(replaced - 1), last -> share(view(last), view(made.get(replaced))));
+        // The views of an earlier command count like the others, because walking them all would take too long.
+        double each =
+                shares.values().stream().mapToDouble(share -> share).average().orElse(0);
+        double used = each * replaced;
+        long due = made.get(replaced) + (long) (keepMillis * Math.min(1, 2 * each));
+        long firstExpiry = Math.max(made.get(1), firstMillis) + keepMillis;
+        return used < 0.5 ? 0 : Math.max(0, (used < 1 ? due : Math.max(due, firstExpiry)) - now());
+    }
+
+    /** Measures what only a replaced view keeps on the disk: its directories, and the files that the next view lacks. */
+    private double share(Path view, Path next) {
+        LongSummaryStatistics own = new LongSummaryStatistics();
+        try {
+            Trees.walk(
+                    view,
+                    file -> {
+                        Path later = next.resolve(view.relativize(file));
+                        if (!Files.exists(later) || !Files.isSameFile(file, later)) {
+                            own.accept(Files.size(file));
+                        }
+                    },
+                    each -> own.accept(Files.size(each)));
+        } catch (IOException e) {
+            // Somebody deletes this view, which frees its share.
+        }
+        return Math.max(own.getSum(), own.getCount() * BYTES_PER_INODE) / budgetBytes;
     }
 
     private void save(long now) {

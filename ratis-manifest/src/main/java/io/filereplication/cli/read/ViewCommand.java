@@ -3,6 +3,7 @@ package io.filereplication.cli.read;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
+import io.filereplication.log.Reasons;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
@@ -11,13 +12,12 @@ import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
-import io.filereplication.view.ViewLoop;
-import io.filereplication.view.ViewLoop.Made;
+import io.filereplication.time.Backoff;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
-import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -30,6 +30,8 @@ import picocli.CommandLine.Parameters;
         })
 public final class ViewCommand extends ControlCommand {
     private static final Duration MAX_DOUBLED = Duration.ofHours(12);
+    /** Each attempt on a full disk takes the last free space from the node for a moment. */
+    private static final Backoff DISK_FULL = new Backoff(Duration.ofSeconds(1), Duration.ofMinutes(1));
 
     @Parameters(
             index = "0",
@@ -43,11 +45,15 @@ public final class ViewCommand extends ControlCommand {
             description = "A new directory outside the node's files, on the same file system.")
     private Path directory = Path.of("");
 
-    @Option(
-            names = "--follow",
-            description =
-                    "Makes a new directory after each change, until you stop the command. Old ones are deleted after an hour.")
+    @Option(names = "--follow", description = "Makes a new directory after each change, until you stop the command.")
     private boolean follow;
+
+    @Option(
+            names = "--keep",
+            paramLabel = "DURATION",
+            defaultValue = "1h",
+            description = "With --follow: how long a replaced view stays for its readers; default: ${DEFAULT-VALUE}.")
+    private Duration keep = Duration.ofHours(1);
 
     @Option(
             names = "--interval",
@@ -75,56 +81,101 @@ public final class ViewCommand extends ControlCommand {
             print(target, view(target, 0, 0, wait));
             return ExitCode.OK.number();
         }
-        LinkedViews views = new LinkedViews(target, System::nanoTime);
-        ViewLoop<Map<String, Long>> loop = new ViewLoop<>(views, streams::notice);
-        RemoteSource source = new RemoteSource(views.current());
-        while (!Thread.currentThread().isInterrupted()) {
-            Made<Map<String, Long>> made = loop.pass(source);
-            if (made != null) {
-                print(made.directory(), made.view());
+        long diskBytes = Files.getFileStore(Files.createDirectories(target)).getTotalSpace();
+        Follower follower = new Follower(new LinkedViews(target, keep, diskBytes, System::nanoTime, streams::notice));
+        try {
+            while (true) {
+                follower.pass();
+                Thread.sleep(interval.plus(follower.fullPause).toMillis());
             }
-            pause();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return ExitCode.OK.number();
         }
-        return ExitCode.OK.number();
     }
 
-    /** Requests views through the control socket. The description of a view is the totals of the reply. */
-    private final class RemoteSource implements ViewLoop.Source<Map<String, Long>, CommandFailure> {
-        private final Path current;
-        private long lastSwitch;
-        private Duration timeout = wait;
-        private boolean isAway;
+    /** Requests views through the control socket. */
+    private final class Follower {
+        private final LinkedViews views;
+        /** No node has this number, and 0 is for a single view. */
+        private long lastSwitch = 1;
 
-        RemoteSource(Path current) {
-            this.current = current;
+        private long fingerprint;
+        private Duration timeout = wait;
+        private Duration fullPause = Duration.ZERO;
+        private boolean isAway;
+        private boolean isSlowed;
+
+        Follower(LinkedViews views) {
+            this.views = views;
         }
 
-        @Override
-        public @Nullable Made<Map<String, Long>> make(Path next, long unless) throws CommandFailure {
-            try {
-                Map<String, Long> totals = view(next, lastSwitch, unless, timeout);
-                timeout = wait;
-                lastSwitch = totals.getOrDefault("switch", 0L);
-                isAway = false;
-                return totals.containsKey("files")
-                        ? new Made<>(next, totals, totals.getOrDefault("fingerprint", 0L))
-                        : null;
-            } catch (CommandFailure e) {
-                // The node is down or catching up. The current view stays valid.
-                if (e.code() != ExitCode.NO_NODE && e.code() != ExitCode.TIMED_OUT && e.code() != ExitCode.UNKNOWN) {
-                    throw e;
-                }
-                if (e.code() == ExitCode.TIMED_OUT && timeout.compareTo(MAX_DOUBLED) < 0) {
-                    // Otherwise a file that is rewritten often, and takes longer than the timeout, would stop the views
-                    // for good.
-                    timeout = timeout.multipliedBy(2).plusSeconds(1);
-                }
-                if (!isAway) {
-                    streams.notice(e.getMessage() + ". " + current + " stays as it is");
-                }
-                isAway = true;
-                return null;
+        void pass() throws CommandFailure, IOException {
+            views.deleteExpired();
+            long delayMillis = views.delayMillis();
+            if (delayMillis == 0) {
+                request(views.next());
+            } else if (!isSlowed) {
+                isSlowed = true;
+                streams.notice(
+                        "Old views use more than half of their budget, which is a tenth of the disk's bytes and inodes."
+                                + " So views are made less often, and the next one in " + Amounts.millis(delayMillis)
+                                + " at the earliest: give a shorter --keep, or follow a prefix with fewer directories");
             }
+        }
+
+        private void request(Path next) throws CommandFailure, IOException {
+            Map<String, Long> totals;
+            try {
+                totals = view(next, lastSwitch, fingerprint, timeout);
+            } catch (CommandFailure e) {
+                away(e);
+                return;
+            }
+            timeout = wait;
+            isAway = false;
+            if (totals.containsKey("disk_full")) {
+                retryLater("The disk is full: delete old views, or give a shorter --keep");
+                return;
+            }
+            if (totals.containsKey("files")) {
+                Path view;
+                try {
+                    view = views.makeCurrent(next);
+                } catch (IOException e) {
+                    retryLater("Cannot show the new view: " + Reasons.of(e));
+                    return;
+                }
+                fingerprint = totals.getOrDefault("fingerprint", 0L);
+                print(view, totals);
+                isSlowed &= views.delayMillis() > 0;
+            }
+            lastSwitch = totals.getOrDefault("switch", 0L);
+            fullPause = Duration.ZERO;
+        }
+
+        private void retryLater(String why) throws IOException {
+            if (fullPause.isZero()) {
+                streams.notice(why + ". " + views.current() + " stays as it is, and the command tries again");
+            }
+            fullPause = DISK_FULL.after(fullPause);
+            views.deleteExpired();
+        }
+
+        /** The node is down or catching up. The current view stays valid. */
+        private void away(CommandFailure e) throws CommandFailure {
+            if (e.code() != ExitCode.NO_NODE && e.code() != ExitCode.TIMED_OUT && e.code() != ExitCode.UNKNOWN) {
+                throw e;
+            }
+            if (e.code() == ExitCode.TIMED_OUT && timeout.compareTo(MAX_DOUBLED) < 0) {
+                // Otherwise a file that is rewritten often, and takes longer than the timeout, would stop the views
+                // for good.
+                timeout = timeout.multipliedBy(2).plusSeconds(1);
+            }
+            if (!isAway) {
+                streams.notice(e.getMessage() + ". " + views.current() + " stays as it is");
+            }
+            isAway = true;
         }
     }
 
@@ -154,13 +205,5 @@ public final class ViewCommand extends ControlCommand {
                 json,
                 view + " shows " + Amounts.files(files) + ViewTotals.of(made).text());
         streams.requireWritten();
-    }
-
-    private void pause() {
-        try {
-            Thread.sleep(interval.toMillis());
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
     }
 }

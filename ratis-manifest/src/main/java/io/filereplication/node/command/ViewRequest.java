@@ -10,7 +10,6 @@ import io.filereplication.node.control.proto.ControlProtocol.ViewProto;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Deadline;
 import io.filereplication.view.PendingView;
-import io.filereplication.view.ViewLoop.Made;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -35,31 +34,28 @@ final class ViewRequest {
             return Conversation.done(ExitCode.OK, Map.of("switch", last));
         }
         try (PendingView pending = begin(group, request.getPrefix())) {
-            Path directory = Path.of(request.getDirectory());
-            long unless = request.getUnlessFingerprint();
-            Made<View> made = await(() -> pending.poll(directory, unless), deadline, conversation);
-            if (made == null) {
-                throw new CommandFailure(
-                        ExitCode.TIMED_OUT,
-                        pending.obstacle() + ", so no view was made: see 'status', or give a longer --wait");
-            }
-            if (made.fingerprint() == unless) {
+            View chosen = await(pending, null, deadline, conversation);
+            long fingerprint = chosen == null ? 0 : pending.fingerprint(chosen);
+            if (chosen != null && fingerprint == request.getUnlessFingerprint()) {
                 return Conversation.done(ExitCode.OK, Map.of("switch", last));
             }
-            View view = made.view();
-            return Conversation.done(
-                    ExitCode.OK,
-                    Map.of(
-                            "fingerprint",
-                            made.fingerprint(),
-                            "switch",
-                            last,
-                            "files",
-                            (long) view.files().size(),
-                            "log_index",
-                            view.logIndex(),
-                            "excluded",
-                            view.excluded()));
+            View view = await(pending, Path.of(request.getDirectory()), deadline, conversation);
+            if (view == null) {
+                throw ExitCode.TIMED_OUT.because(
+                        pending.obstacle() + ", so no view was made: see 'status', or give a longer --wait");
+            }
+            return Conversation.done(ExitCode.OK, Map.of("switch", last)).toBuilder()
+                    .putTotals("fingerprint", view.equals(chosen) ? fingerprint : 0)
+                    .putTotals("files", view.files().size())
+                    .putTotals("log_index", view.logIndex())
+                    .putTotals("excluded", view.excluded())
+                    .build();
+        } catch (StorageException e) {
+            // Only 'view --follow' sends that number, and it tries again.
+            if (e.kind() == StorageException.Kind.NO_ROOM && request.getUnless() != 0) {
+                return Conversation.done(ExitCode.OK, Map.of("switch", request.getUnless(), "disk_full", 1L));
+            }
+            throw e;
         }
     }
 
@@ -72,21 +68,11 @@ final class ViewRequest {
     static @Nullable View await(
             PendingView pending, @Nullable Path directory, Deadline deadline, Conversation conversation)
             throws StorageException, IOException, InterruptedException {
-        return await(() -> pending.poll(directory), deadline, conversation);
-    }
-
-    private interface Poll<T> {
-        @Nullable
-        T poll() throws StorageException;
-    }
-
-    private static <T> @Nullable T await(Poll<T> pending, Deadline deadline, Conversation conversation)
-            throws StorageException, IOException, InterruptedException {
-        T view = pending.poll();
+        View view = pending.poll(directory);
         while (view == null && !deadline.isOver()) {
             conversation.progress("waiting until the node has all files", 0, 0, false);
             conversation.pause();
-            view = pending.poll();
+            view = pending.poll(directory);
         }
         return view;
     }

@@ -28,7 +28,8 @@ public final class Advice {
         String newId = "start this node with --join and without an id, and it replaces its old id by itself, or run "
                 + remove + " on a member";
         String commands = switch (problem.code()) {
-            case DISK_FULL -> "'rm' deletes files, and 'trash empty' frees their space";
+            case DISK_FULL ->
+                "'rm' deletes files, and 'trash empty' frees their space, unless old views or backups on this disk have them";
             case DELETE_BLOCKED -> "'catch-up' starts a scan";
             case HISTORY_MISMATCH -> "'verify --accept' accepts the manifest";
             case ROOT_REPLACED -> "'verify --accept' accepts it";
