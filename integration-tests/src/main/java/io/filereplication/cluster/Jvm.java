@@ -1,8 +1,13 @@
 package io.filereplication.cluster;
 
+import java.io.File;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 
 /** The command lines of the JVMs that tests start. */
 public final class Jvm {
@@ -12,9 +17,26 @@ public final class Jvm {
      */
     public static final String OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions"
             + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn16m -XX:CompileThresholdScaling=6 -XX:-UsePerfData"
-            + " -Dorg.apache.ratis.thirdparty.io.netty.allocator.numDirectArenas=1 -Dorg.apache.ratis.thirdparty.io.netty.allocator.numHeapArenas=1";
+            + " -Dorg.apache.ratis.thirdparty.io.netty.allocator.numDirectArenas=1 -Dorg.apache.ratis.thirdparty.io.netty.allocator.numHeapArenas=1"
+            + " -Dorg.apache.ratis.thirdparty.io.netty.native.workdir=" + nativeLibraries();
 
     private Jvm() {}
+
+    /** Netty deletes a native library right after it has unpacked it, unless the process is killed at that moment. This process then does it. */
+    private static Path nativeLibraries() {
+        try {
+            Path directory = Files.createTempDirectory("fr-native");
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+                Stream.ofNullable(directory.toFile().listFiles())
+                        .flatMap(Stream::of)
+                        .forEach(File::delete);
+                var unused = directory.toFile().delete();
+            }));
+            return directory;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
 
     /** The program {@code java} of this process. */
     public static Path java() {
