@@ -3,15 +3,18 @@ package io.filereplication.cluster;
 import io.filereplication.Problem;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.RaftHealth;
+import io.filereplication.workaround.CacheEvictionFix;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
@@ -274,14 +277,27 @@ public class Member {
         if (ending == null) {
             return;
         }
+        Duration timeout = ending instanceof AsServer ? TestCluster.TIMEOUT : TestCluster.LONG_TIMEOUT;
         try {
-            // RATIS-2719: a server may hang for ever while it closes.
             TestCluster.inBackground("stop-" + id(), () -> end(ending))
-                    .orTimeout(TestCluster.LONG_TIMEOUT.toSeconds(), TimeUnit.SECONDS)
+                    .orTimeout(timeout.toSeconds(), TimeUnit.SECONDS)
                     .join();
         } catch (CompletionException e) {
-            throw new IllegalStateException(id() + " has not stopped", e.getCause());
+            throw new IllegalStateException(id() + " has not stopped: " + closingThreads(), e.getCause());
         }
+    }
+
+    /** The places at which threads wait within a method {@code close}, on one line, because a build's summary shows no more. */
+    private static List<String> closingThreads() {
+        return Thread.getAllStackTraces().values().stream()
+                .filter(stack ->
+                        Stream.of(stack).anyMatch(frame -> frame.getMethodName().equals("close")))
+                .map(stack -> Stream.of(stack)
+                        .filter(frame -> frame.getModuleName() == null)
+                        .limit(3)
+                        .toList()
+                        .toString())
+                .toList();
     }
 
     private static void end(Run ending) throws Exception {
@@ -289,7 +305,7 @@ public class Member {
             running.node().close();
         } else if (ending instanceof AsServer running) {
             try (AutoCloseable companion = running.companion()) {
-                running.server().close();
+                CacheEvictionFix.close(running.server());
             }
         } else if (ending instanceof Forked forked) {
             forked.process().destroy();

@@ -48,8 +48,11 @@ class RocksStateMachineIT {
                             .isEqualTo("1");
                 }
             });
-            cluster.assertNothingLost();
-            caughtUp.set(true);
+            try {
+                cluster.assertNothingLost();
+            } finally {
+                caughtUp.set(true);
+            }
             reader.get(10, TimeUnit.SECONDS);
 
             // Now it lives on the installed files and its own log, and later on its own checkpoints.

@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
+import io.filereplication.workaround.CacheEvictionFix;
 import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -148,7 +149,7 @@ final class OwnedServer {
                 name + "-close");
         closer.setDaemon(true);
         closer.start();
-        // Ratis may wait forever (RATIS-2719), or not at all if the caller is interrupted.
+        // Ratis may wait forever for a disk, or not at all if the caller is interrupted.
         if (!ended.completeOnTimeout(false, SERVER_CLOSE_SECONDS, TimeUnit.SECONDS)
                 .join()) {
             LOG.warn("{}: the Ratis server did not close within {} s", name, SERVER_CLOSE_SECONDS);
@@ -159,7 +160,7 @@ final class OwnedServer {
         // Ratis closes nothing of a server that was never started, although building the server has bound this port.
         boolean wasStarted = server.getLifeCycleState() != LifeCycle.State.NEW;
         try {
-            server.close();
+            CacheEvictionFix.close(server);
             if (!wasStarted) {
                 server.getDataStreamServerRpc().close();
             }

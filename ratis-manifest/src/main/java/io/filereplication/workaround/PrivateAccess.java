@@ -19,6 +19,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.AwaitToRun;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -76,8 +77,13 @@ public final class PrivateAccess {
             "restart the leader then",
             field("grpc.server.GrpcServerProtocolClient", "channel", Object.class));
 
+    static final PrivateAccess CACHE_EVICTION = new PrivateAccess(
+            "a server may hang while it closes",
+            "end the process then",
+            field("server.raftlog.segmented.SegmentedRaftLog", "cacheEviction", AwaitToRun.class));
+
     private static final List<PrivateAccess> ALL = List.of(
-            LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, SNAPSHOT_REPLY, ACCEPT_LOG, PEER_CHANNEL);
+            LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, SNAPSHOT_REPLY, ACCEPT_LOG, PEER_CHANNEL, CACHE_EVICTION);
 
     private final String consequence;
     private final String wayOut;
