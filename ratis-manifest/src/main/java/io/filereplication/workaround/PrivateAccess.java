@@ -83,7 +83,14 @@ public final class PrivateAccess {
             field("server.raftlog.segmented.SegmentedRaftLog", "cacheEviction", AwaitToRun.class));
 
     private static final List<PrivateAccess> ALL = List.of(
-            LISTENER_STAGING, LISTENER_ROLE, INITIAL_PEERS, PENDING_TRANSFER, SNAPSHOT_REPLY, ACCEPT_LOG, PEER_CHANNEL, CACHE_EVICTION);
+            LISTENER_STAGING,
+            LISTENER_ROLE,
+            INITIAL_PEERS,
+            PENDING_TRANSFER,
+            SNAPSHOT_REPLY,
+            ACCEPT_LOG,
+            PEER_CHANNEL,
+            CACHE_EVICTION);
 
     private final String consequence;
     private final String wayOut;

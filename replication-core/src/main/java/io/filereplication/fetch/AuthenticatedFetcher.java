@@ -91,6 +91,9 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         FetchRun run = new FetchRun(peer, files, null, this::leftOut, sessions, config, incoming, waiting);
         FetchException end;
         try {
+            // Bytes are paid for after they have arrived. Fetches that begin in debt and are cancelled could starve all
+            // others.
+            waiting.forBandwidth(incoming, peer, 0);
             Stripes stripes = items.get(0).stripes();
             if (stripes != null && items.size() == 1) {
                 fetchStriped(peer, files, stripes, waiting);

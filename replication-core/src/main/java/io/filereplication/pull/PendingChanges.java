@@ -34,7 +34,7 @@ import org.jspecify.annotations.Nullable;
  * and {@code a/x} count as the same path. Changes that are connected by shared paths form a group. A group remembers two states, however
  * many changes it has:
  * <ul>
- *   <li>The <em>begun</em> state never changes. When its files are here, the paths switch to it in one step, even if the log has replaced
+ *   <li>The <em>begun</em> state stays, unless one of its files {@linkplain #skip does not come}. When its files are here, the paths switch to it in one step, even if the log has replaced
  *       some of them meanwhile. A path that is rewritten faster than its files arrive therefore does not starve. The remaining changes then
  *       become the begun state.
  *   <li>The <em>newest</em> state is the result of all changes of the group. If its files are here before those of the begun state, the
@@ -287,7 +287,10 @@ final class PendingChanges {
     synchronized @Nullable State next() {
         for (Iterator<ChangeGroup> each = toCheck.iterator(); each.hasNext(); each.remove()) {
             ChangeGroup group = each.next();
-            if (!suspended.contains(group) && (isComplete(group.begun) || overtake(group))) {
+            // The newest state goes first only if it has no further path, which the disk might reject.
+            boolean prefersNewest = group.newest.paths.size() == group.begun.paths.size();
+            if (!suspended.contains(group)
+                    && ((prefersNewest && overtake(group)) || isComplete(group.begun) || overtake(group))) {
                 return group.begun;
             }
         }
@@ -296,11 +299,22 @@ final class PendingChanges {
 
     /** Begins the newest state instead of the begun one, if all its files are here. */
     private boolean overtake(ChangeGroup group) {
-        boolean isComplete = isComplete(group.newest);
-        if (isComplete) {
+        boolean overtakes = group.begun.number != group.newest.number && isComplete(group.newest);
+        if (overtakes) {
             group.begun = new State().add(group.newest);
         }
-        return isComplete;
+        return overtakes;
+    }
+
+    /** Begins the newest state and returns it, if only the begun one has this file. Returns null otherwise. */
+    synchronized @Nullable State skip(FileEntry entry) {
+        ChangeGroup group = groups.map.get(entry.path());
+        if (group == null || !group.begun.has(entry) || group.newest.has(entry)) {
+            return null;
+        }
+        group.begun = new State().add(group.newest);
+        toCheck.add(group);
+        return group.begun;
     }
 
     /** Returns true if all files of the state are here. A file that was found is not checked again, because the apply thread may wait for this lock. */
@@ -400,6 +414,12 @@ final class PendingChanges {
                         .flatMap(state -> state.file(path).stream())
                         .distinct()
                         .toList();
+    }
+
+    /** Returns true if no other path must change together with this one. */
+    synchronized boolean isAlone(FilePath path) {
+        ChangeGroup group = groups.map.get(path);
+        return group == null || group.newest.paths.size() == 1;
     }
 
     /** The number of paths in unfinished changes. */

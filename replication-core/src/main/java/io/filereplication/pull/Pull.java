@@ -23,7 +23,11 @@ final class Pull {
             long turn,
             long sinceNanos,
             @Nullable NodeId startsAt,
-            @Nullable Hold hold) implements State {}
+            @Nullable Hold hold) implements State {
+        boolean canTakeTurnOf(Queued other) {
+            return purpose == Job.Purpose.FETCH && other.purpose == purpose && other.turn < turn;
+        }
+    }
 
     /** A worker has the item. {@code memberChanges} is {@link MemberWatch#changes} at the start. */
     record Running(
@@ -50,8 +54,13 @@ final class Pull {
      * The file is known to be missing.
      *
      * @param foundByScan true if a scan found this version missing, or an older one that it replaced. Readiness waits for such files
+     * @param isInherited true if the pull of an older version has ended without publishing it
      */
-    record Missing(long sinceNanos, boolean foundByScan) {}
+    record Missing(long sinceNanos, boolean foundByScan, boolean isInherited) {
+        Missing after(Missing older) {
+            return new Missing(older.sinceNanos - sinceNanos < 0 ? older.sinceNanos : sinceNanos, foundByScan, true);
+        }
+    }
 
     /**
      * The failed tries.
@@ -134,6 +143,20 @@ final class Pull {
 
     boolean isInFlight() {
         return state instanceof Running || state == Stage.AWAITS_SWITCH || state == Stage.PUBLISHING;
+    }
+
+    /**
+     * Returns true if a fetch runs or has brought bytes. A kept file that needed no fetch counts only if its path has skipped a version already,
+     * because each unfinished change costs a switch of its own.
+     */
+    boolean hasBegun() {
+        boolean isFetched = findings.fromPeer() || (state instanceof Running && !verifies());
+        return state != Stage.ENDED && (isFetched || (missing != null && missing.isInherited() && isInFlight()));
+    }
+
+    /** Returns true if no member has the file, or some lack it and the others have not sent it in all attempts. */
+    boolean isHopeless(int maxAttempts) {
+        return findings.isUnavailable() || (!findings.withoutFile().isEmpty() && failures.attempts() >= maxAttempts);
     }
 
     /** Returns true if the pull has used up its normal attempts, and waits for a retry. */

@@ -185,8 +185,15 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                         ? deletes
                         : Stream.concat(deletes.stream(), overwritten.stream()).toList(),
                 puts);
+        // A replaced version whose fetch has begun becomes an unfinished change, and this change queues behind it.
+        List<FileEntry> begun = overwritten.stream()
+                .filter(old -> pulls.hasBegun(old) && !changes.has(old.path()))
+                .toList();
+        begun.forEach(old -> changes.changed(new PendingChanges.State().put(old)));
         boolean removesNow = isPulling() && !follow(puts, deletes);
         readiness.postChange(() -> {
+            // The owner may have ended such a pull just before, because it saw the new entry in the manifest.
+            begun.stream().filter(old -> pulls.find(old) == null).forEach(pulls::onRegistered);
             for (FileEntry deleted : deletes) {
                 pulls.endOutdated(deleted.path());
                 endOutdatedPuts(deleted.path());

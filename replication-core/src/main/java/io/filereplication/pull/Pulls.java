@@ -2,6 +2,7 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Lsn;
 import io.filereplication.StorageException;
 import io.filereplication.pull.Job.Purpose;
 import io.filereplication.pull.Job.Verdict;
@@ -24,6 +25,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
@@ -49,6 +51,9 @@ import org.slf4j.LoggerFactory;
  * <p>A <em>kept</em> file is verified and fsynced, but has no path yet. A <em>hold</em> is another member's request to keep a file before its put is
  * committed. Most small files arrive as a hold, so their registration goes straight to AWAITS_SWITCH. A registration that finds
  * the hold still on its way takes over that pull. Either continues the bytes that {@link Prefetches} got while the client sent them.
+ *
+ * <p>A newer version takes over the pull's age and its place in the queue. If the fetch has begun, {@link PendingChanges} still needs the old version, so a
+ * path that is rewritten often does not starve.
  *
  * <p>A running pull returns to Queued if it needs another peer or a hash first. A pull can end in any state, and a later result of its worker is then ignored. Memory is bounded: a file that does not fit into the queue is
  * <em>deferred</em>, and a scan finds it again.
@@ -88,6 +93,9 @@ final class Pulls {
     private final PullQueue queue;
     private final Set<Pull> awaitingRetry = new LinkedHashSet<>();
     private final Set<Pull> awaitingSwitch = new LinkedHashSet<>();
+
+    /** The versions whose pulls {@linkplain Pull#hasBegun have begun}. The apply thread reads this. */
+    private final Set<Lsn> begun = ConcurrentHashMap.newKeySet();
 
     private final Owner.Slot publishing;
     /** True from the start of a worker until it takes its job. */
@@ -134,6 +142,7 @@ final class Pulls {
         if (file != null && file.isOlderThan(entry)) {
             files.attributesChanged(entry); // the same bytes were put again before they lost the path here
         }
+        boolean isNew = find(entry) == null;
         FileEntry wanted = endOutdated(entry.path());
         if (life == Life.REPLAYING) {
             return;
@@ -150,7 +159,7 @@ final class Pulls {
             counters.add(parts.selection().isOwn(entry) ? PullNumber.SKIPPED_SELF : PullNumber.SKIPPED_LOCAL);
             endIdlePull(entry);
             parts.waiters().arrived(entry);
-        } else if (!add(entry, Occasion.REGISTERED)) {
+        } else if (!add(entry, Occasion.REGISTERED) && !isNew) {
             counters.add(PullNumber.SKIPPED_DUPLICATE);
         }
     }
@@ -457,7 +466,12 @@ final class Pulls {
                 long since = result.item().queuedAtNanos();
                 become(pull, new Queued(Purpose.FETCH, queue.head(), since, result.startsAt(), null), reason);
             }
-            case FAILED -> retry(pull, reason);
+            case FAILED -> {
+                retry(pull, reason);
+                if (pull.isHopeless(config.attempts())) {
+                    skip(pull);
+                }
+            }
             case BUSY -> retrySoon(pull, reason);
             case NO_PEER -> {
                 if (running.memberChanges() == members.changes()) {
@@ -682,15 +696,27 @@ final class Pulls {
         markMissing(pull, false);
         pull.failures = pull.failures.plusUncounted(reason, true);
         awaitRetry(pull, parts.backoff(pull.failures.uncounted() - 1));
-        PendingChanges.State change =
-                pull.failures.uncounted() > MAX_TRIES_WITHOUT_SPACE ? changes.giveUp(pull.path()) : null;
-        if (change != null) {
+        if (pull.failures.uncounted() <= MAX_TRIES_WITHOUT_SPACE) {
+            return;
+        }
+        PendingChanges.State change = changes.isAlone(pull.path()) ? null : changes.giveUp(pull.path());
+        if (change == null) {
+            skip(pull);
+        } else {
             parts.log()
                     .warn(
                             LOG,
                             "no room for {} beside the old files: this node applies the change file by file, so readers may see part of it",
                             pull.entry.version());
             onChangeGivenUp(change);
+        }
+    }
+
+    /** Stops waiting for a version that does not come, if the log has replaced it. Newer versions might otherwise never be finished. */
+    private void skip(Pull pull) {
+        PendingChanges.State newest = changes.skip(pull.entry);
+        if (newest != null) {
+            newest.paths().keySet().forEach(this::endOutdated);
         }
     }
 
@@ -734,17 +760,33 @@ final class Pulls {
         FileEntry registered = parts.manifest().get(path);
         FileEntry wanted = registered != null && parts.selection().wants(registered) ? registered : null;
 
-        boolean foundByScan = false;
         for (Pull pull : pullsOf(path)) {
             if (pull.hasVersion() && !isNeeded(pull.entry, wanted)) {
-                foundByScan |= pull.isFoundByScan();
+                Pull.State last = pull.state;
                 supersede(pull, "replaced, deleted or excluded");
+                if (pull.missing != null && wanted != null && !files.isPublished(wanted)) {
+                    succeed(pull, pull.missing, last, wanted);
+                }
             }
         }
-        if (foundByScan && wanted != null && !files.isPublished(wanted)) {
-            add(wanted, Occasion.SCAN); // readiness waits for the path, whichever version comes
-        }
         return wanted;
+    }
+
+    /** The age, the place in the queue and the wait of readiness belong to the path, whichever version comes. */
+    private void succeed(Pull ended, Missing missing, Pull.State last, FileEntry wanted) {
+        PublishedFile file = files.published(ended.path());
+        if (file != null && file.entry().contentLsn().isAfter(ended.entry.contentLsn())) {
+            return; // a later version has overtaken it
+        }
+        var unused = add(wanted, missing.foundByScan() ? Occasion.SCAN : Occasion.REGISTERED);
+        Pull next = find(wanted);
+        if (next != null && next.missing != null) {
+            next.missing = next.missing.after(missing);
+            update(next);
+            if (last instanceof Queued was && next.state instanceof Queued now && now.canTakeTurnOf(was)) {
+                become(next, new Queued(now.purpose(), was.turn(), was.sinceNanos(), null, null), "it takes the turn");
+            }
+        }
     }
 
     private boolean isNeeded(FileEntry entry, @Nullable FileEntry wanted) {
@@ -767,7 +809,7 @@ final class Pulls {
     }
 
     private void end(Pull pull, String reason) {
-        if (pull.state instanceof Running running && running.hold() == null) {
+        if (pull.state instanceof Running running && pull.hasVersion()) {
             running.item().isCancelled().set(true);
         }
         become(pull, Stage.ENDED, reason);
@@ -815,13 +857,20 @@ final class Pulls {
         } else if (hold != null) {
             hold.ended.complete(new Hold.Outcome(null, null, parts.nanoTime()));
         }
+        update(pull);
+    }
+
+    private void update(Pull pull) {
         readiness.update(pull);
+        if (pull.missing != null) {
+            var unused = pull.hasBegun() ? begun.add(pull.entry.contentLsn()) : begun.remove(pull.entry.contentLsn());
+        }
     }
 
     private void markMissing(Pull pull, boolean foundByScan) {
-        long since = pull.missing == null ? parts.nanoTime() : pull.missing.sinceNanos();
-        pull.missing = new Missing(since, foundByScan || pull.isFoundByScan());
-        readiness.update(pull);
+        Missing was = pull.missing == null ? new Missing(parts.nanoTime(), false, false) : pull.missing;
+        pull.missing = new Missing(was.sinceNanos(), foundByScan || was.foundByScan(), was.isInherited());
+        update(pull);
     }
 
     /** Once the renames of a kept file have used up the attempts, this node is not ready until the pull ends. */
@@ -849,6 +898,11 @@ final class Pulls {
     }
 
     // Queries.
+
+    /** Returns true if this version is to be finished although a newer one replaces it. On any thread. */
+    boolean hasBegun(FileEntry entry) {
+        return begun.contains(entry.contentLsn());
+    }
 
     /** Returns true if no fetch may start. Waiting for queue capacity may then take forever. */
     boolean isStopped() {

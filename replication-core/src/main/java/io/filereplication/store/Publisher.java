@@ -81,7 +81,9 @@ final class Publisher {
             }
             List<Publishing> missing = new ArrayList<>(files.size());
             for (Publishing file : files) {
-                if (file.outcome == null && isHere(file.entry)) {
+                // A path that changes alone does not go back to a replaced version if it has the registered one.
+                FileEntry registered = files.size() + removed.size() == 1 ? manifest.get(file.entry.path()) : null;
+                if (file.outcome == null && (isHere(file.entry) || (registered != null && isHere(registered)))) {
                     file.outcome = Outcome.of(Result.ALREADY_HERE);
                 } else {
                     file.statKeptFile();

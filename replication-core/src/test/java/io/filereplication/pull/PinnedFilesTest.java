@@ -31,6 +31,7 @@ class PinnedFilesTest {
     @Test
     void aPinnedVersionArrivesAlthoughEachFetchIsOvertakenByTheNextVersion() {
         FileEntry first = rewrite();
+        rewrite(); // before the fetch begins, so that only the pin needs the first version
         try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
             node.fetcher.hook = () -> {
                 if (versions < 20) {
@@ -38,6 +39,7 @@ class PinnedFilesTest {
                 }
             };
             assertThat(pinned.firstMissing()).isEqualTo(first);
+            assertThat(pinned.fetchMissing()).isTrue();
             node.run();
 
             assertThat(pinned.firstMissing()).isNull();

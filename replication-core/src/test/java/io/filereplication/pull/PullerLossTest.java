@@ -148,7 +148,7 @@ class PullerLossTest {
         node.assertHere(updated[0]);
         assertThat(node.heard).containsExactly("ready true", "published " + updated[0].version());
         assertThat(node.count("superseded")).isEqualTo(1);
-        assertThat(node.count("pulled_bytes")).as("the old fetch was cancelled").isEqualTo(NEW.length);
+        assertThat(node.count("pulled_bytes")).as("the old fetch was finished").isEqualTo(OLD.length + NEW.length);
     }
 
     /** The bytes are kept like those of every deleted file, and then a scan deletes them. */
