@@ -136,17 +136,21 @@ final class Calls {
         }
     }
 
-    void put(FilePath path, byte[] content) {
+    /** Returns true if a put that is not streamed was acknowledged. */
+    boolean put(FilePath path, byte[] content) {
+        List<FileEntry> acknowledged = new ArrayList<>();
         if (world.variant().streamsPuts()) {
             stream(path, content, sent -> {
                 kernel.pause(world.faults().between(1, 2_000_000_000L));
                 return !world.faults().chance(5);
             });
         } else {
-            put(
-                    "put",
-                    request -> List.of(files.put(path, request.put(path, content, Attributes.NONE), Attributes.NONE)));
+            put("put", request -> {
+                acknowledged.add(files.put(path, request.put(path, content, Attributes.NONE), Attributes.NONE));
+                return acknowledged;
+            });
         }
+        return !acknowledged.isEmpty();
     }
 
     /** See {@link Source#stream}. */

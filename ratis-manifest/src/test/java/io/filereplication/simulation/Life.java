@@ -117,6 +117,7 @@ final class Life {
     private @Nullable ReadBarrier barrier;
     private @Nullable TrashRequests trash;
     private @Nullable Calls calls;
+    private @Nullable NodeHealth nodeHealth;
     private @Nullable VirtualScheduler client;
     /** The voters that the write quorum has read, by round. */
     private final NavigableMap<Long, Set<Set<NodeId>>> votersByRound = new TreeMap<>();
@@ -310,6 +311,7 @@ final class Life {
                 relays,
                 NodeLog.of(node.id(), GROUP, scheduler));
         client = pool(LocalNode.WORKERS);
+        nodeHealth = new NodeHealth(() -> true, writer::stalledFor, scheduler);
         LocalNode local = new LocalNode(
                 node.id(),
                 manifest,
@@ -318,7 +320,7 @@ final class Life {
                 writer,
                 quorum,
                 new Forwarder(node.id(), membership(voters -> {}), peers, health, pool(Forwarder.WORKERS), relays),
-                new NodeHealth(() -> true, writer::stalledFor, scheduler),
+                nodeHealth,
                 world.copies(),
                 client,
                 callback -> kernel.spawn(process, "callback", callback),
@@ -385,6 +387,10 @@ final class Life {
 
     Calls calls() {
         return Objects.requireNonNull(calls, "The files are not open yet");
+    }
+
+    NodeHealth health() {
+        return Objects.requireNonNull(nodeHealth, "The files are not open yet");
     }
 
     RaftClient raft() {

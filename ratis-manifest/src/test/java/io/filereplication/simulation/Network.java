@@ -1,9 +1,11 @@
 package io.filereplication.simulation;
 
 import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
+import io.filereplication.fetch.SilentPeerException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -13,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** The wires between the nodes: requests that arrive or do not, and exchanges that carry answers back. */
@@ -25,6 +28,8 @@ final class Network {
     private final Links links;
     private final Map<NodeId, SimulatedNode> nodes = new TreeMap<>();
     private final Set<Set<NodeId>> cut = new HashSet<>();
+    private final Set<Links.Connection> connected = new HashSet<>();
+    private final Set<Links.Connection> forgotten = new HashSet<>();
 
     Network(Kernel kernel, Faults faults) {
         this.kernel = kernel;
@@ -59,6 +64,11 @@ final class Network {
         cut.clear();
     }
 
+    /** A firewall forgets all connections. It drops their requests without a reset, and lets new connections pass. */
+    void forgetConnections() {
+        forgotten.addAll(connected);
+    }
+
     long latency() {
         return faults.between(LEAST_LATENCY, MAX_LATENCY);
     }
@@ -68,21 +78,21 @@ final class Network {
         return new Transport(node, process);
     }
 
-    /** As in the real transport, the reader waits for the connection, and so can cancel the wait. */
-    private final class Unconnected implements PeerTransport.Response {
-        private final NodeId peer;
+    /** A request that gets nowhere. As in the real transport, the reader waits for the failure, and so can cancel the wait. */
+    private final class Unanswered implements PeerTransport.Response {
         private final long deadline;
+        private final Supplier<FetchException> failure;
 
-        Unconnected(NodeId peer, long deadline) {
-            this.peer = peer;
-            this.deadline = deadline;
+        Unanswered(Duration timeout, Supplier<FetchException> failure) {
+            this.deadline = kernel.now() + timeout.toNanos();
+            this.failure = failure;
         }
 
         @Override
         public PeerTransport.@Nullable Packet next(Duration timeout) throws FetchException, InterruptedException {
             kernel.sleep(Duration.ofNanos(Math.max(0, Math.min(timeout.toNanos(), deadline - kernel.now()))));
             if (kernel.now() >= deadline) {
-                throw new FetchException(FetchException.Kind.UNREACHABLE, peer + " could not be reached in time");
+                throw failure.get();
             }
             return null;
         }
@@ -121,7 +131,18 @@ final class Network {
                         FetchException.Kind.UNREACHABLE, peer + " has no address, or the transport is closed");
             }
             if (isCut(self.id(), peer)) {
-                return new Unconnected(peer, kernel.now() + connectTimeout.toNanos());
+                return new Unanswered(
+                        connectTimeout,
+                        () -> new FetchException(
+                                FetchException.Kind.UNREACHABLE, peer + " could not be reached in time"));
+            }
+            Links.Connection connection = new Links.Connection(peer, self.id(), lane);
+            connected.add(connection);
+            if (forgotten.contains(connection)) {
+                return new Unanswered(FetchConfig.defaults().silenceLimit(), () -> {
+                    forgotten.remove(connection); // the real transport replaces a silent connection
+                    return new SilentPeerException(peer + ": no data arrived");
+                });
             }
             if (faults.happens(FaultKind.CONNECTION_REFUSED)) {
                 faults.felt(FaultKind.CONNECTION_REFUSED, self);

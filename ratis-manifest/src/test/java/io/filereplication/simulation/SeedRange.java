@@ -115,6 +115,7 @@ final class SeedRange {
                 + "\n  repeat it with: mvn -B -ntp -q -Psimulation -Dsimulation.first=" + outcome.seed()
                 + (variants.get().equals(Variant.MOVES) ? " -Dsimulation.moves=true" : "")
                 + (variants.get().equals(Variant.CALLERS) ? " -Dsimulation.callers=true" : "")
+                + (variants.get().equals(Variant.STALLS) ? " -Dsimulation.stalls=true" : "")
                 + " -Dsimulation.seeds=1 -Dsimulation.told=true verify";
     }
 }

@@ -20,6 +20,9 @@ import org.jspecify.annotations.Nullable;
  * may die.
  */
 final class SimulatedDisk implements Disk {
+    static final String READ_ONLY_ERROR = "Injected: Read-only file system";
+
+    private static final long SECOND = 1_000_000_000L;
     private static final String OWN = FilePath.RESERVED_SEGMENT;
     private static final String PARTIAL = OWN + "/partial/";
     private static final String JOURNAL = OWN + "/journal-";
@@ -42,6 +45,33 @@ final class SimulatedDisk implements Disk {
         this.kernel = node.world().kernel();
         this.faults = node.world().faults();
         this.disk = node.disk();
+    }
+
+    /** A state that lasts, unlike the faults of single calls. */
+    enum Condition {
+        HEALTHY,
+        /** Each fsync takes up to a second. */
+        SLOW,
+        /** No call returns. */
+        HANGING,
+        READ_ONLY
+    }
+
+    /** A small durable write, as the probe of a real node makes it. */
+    void probe() throws StorageException {
+        change("sync", "probe", () -> {});
+    }
+
+    private void suffer(String what, boolean changes) throws StorageException {
+        while (node.condition() == Condition.HANGING) {
+            lose(SECOND);
+        }
+        if (node.condition() == Condition.SLOW && what.equals("sync")) {
+            lose(faults.between(SECOND / 10, SECOND));
+        } else if (node.condition() == Condition.READ_ONLY && changes) {
+            faults.felt(FaultKind.STORAGE_ERROR, node);
+            throw new StorageException(READ_ONLY_ERROR);
+        }
     }
 
     /** A call to the medium. */
@@ -83,6 +113,7 @@ final class SimulatedDisk implements Disk {
             unconfirmed.values().remove(kernel.current());
         }
         takeTime();
+        suffer(what, changes);
         if (node.process().hasEnded()) {
             throw new ProcessEndedError(node.toString());
         }

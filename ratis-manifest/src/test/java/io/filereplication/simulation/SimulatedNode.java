@@ -40,6 +40,7 @@ final class SimulatedNode {
     private @Nullable Life life;
     private boolean powerLost;
     private boolean full;
+    private SimulatedDisk.Condition condition = SimulatedDisk.Condition.HEALTHY;
     private boolean misreads;
     private boolean journalWillBeLost;
     private boolean journalFailed;
@@ -294,6 +295,14 @@ final class SimulatedNode {
     }
 
     // The disk.
+
+    SimulatedDisk.Condition condition() {
+        return condition;
+    }
+
+    void condition(SimulatedDisk.Condition now) {
+        condition = now;
+    }
 
     boolean isFull() {
         return full;

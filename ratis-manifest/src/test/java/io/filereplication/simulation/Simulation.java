@@ -62,7 +62,9 @@ final class Simulation {
         try (Rotation rotation = world.rotation()) {
             kernel.run(() -> {
                 Ending ending = new Ending(world, wanted, timeout);
-                if (!chosen.hasCallers()) {
+                if (chosen.equals(Variant.STALLS)) {
+                    new Stalls(world, ending).run();
+                } else if (!chosen.hasCallers()) {
                     disturbance.run();
                     ending.run();
                 } else if (new Callers(world, disturbance, ending).run()) {

@@ -7,8 +7,8 @@ import java.util.concurrent.atomic.AtomicLong;
 /**
  * A range of seeds from the command line (the Maven profile {@code simulation}): {@code simulation.first},
  * {@code simulation.seeds}, {@code simulation.kernels}; {@code simulation.told} tells a seed step by step,
- * {@code simulation.hashes} prints the trace of each seed as a number, {@code simulation.moves} runs {@link Variant#MOVES}, and
- * {@code simulation.callers} runs {@link Variant#CALLERS}. Each failing seed prints one line at once, and the range goes on.
+ * {@code simulation.hashes} prints the trace of each seed as a number, {@code simulation.moves} runs {@link Variant#MOVES},
+ * {@code simulation.callers} runs {@link Variant#CALLERS}, and {@code simulation.stalls} runs {@link Variant#STALLS}. Each failing seed prints one line at once, and the range goes on.
  */
 final class SimulationMain {
     /** So many seeds meet every kind of fault in every state of a pull. */
@@ -18,7 +18,9 @@ final class SimulationMain {
 
     private static final Variant VARIANT = Boolean.getBoolean("simulation.moves")
             ? Variant.MOVES
-            : Boolean.getBoolean("simulation.callers") ? Variant.CALLERS : Variant.NONE;
+            : Boolean.getBoolean("simulation.callers")
+                    ? Variant.CALLERS
+                    : Boolean.getBoolean("simulation.stalls") ? Variant.STALLS : Variant.NONE;
 
     private SimulationMain() {}
 
@@ -38,9 +40,10 @@ final class SimulationMain {
         System.out.println(result.table());
         result.reports().forEach(System.out::println);
         System.out.println(result.summary());
-        List<String> unseen = seeds < ENOUGH_FOR_ALL_FAULTS || VARIANT.equals(Variant.CALLERS)
-                ? List.of()
-                : result.table().unseen();
+        List<String> unseen =
+                seeds < ENOUGH_FOR_ALL_FAULTS || VARIANT.equals(Variant.CALLERS) || VARIANT.equals(Variant.STALLS)
+                        ? List.of()
+                        : result.table().unseen();
         if (!unseen.isEmpty()) {
             System.out.println("No seed has reached these kinds of faults and states of pulls: " + unseen);
         }

@@ -13,6 +13,7 @@ final class SimulationTest {
     private static final long SEEDS = 60;
 
     private static final long SEEDS_WITH_CALLERS = 25;
+    private static final long SEEDS_WITH_STALLS = 6;
     /** Few, because large files are slow to simulate. */
     private static final long SEEDS_WITH_MOVES = 6;
 
@@ -49,6 +50,14 @@ final class SimulationTest {
     void concurrentCallersGetWhatTheApiPromises() {
         SeedRange.Result result = new SeedRange(1, SEEDS_WITH_CALLERS, () -> Variant.CALLERS).run(KERNELS);
         System.out.println(result.summary());
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("slow")
+    void aStuckMemberSaysSoAndTheOthersMakeProgress() {
+        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_STALLS, () -> Variant.STALLS).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }

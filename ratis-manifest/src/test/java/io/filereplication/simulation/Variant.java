@@ -49,6 +49,14 @@ interface Variant {
         }
     };
 
+    /** The real code with the default limits, under {@link Stalls}. */
+    Variant STALLS = new Variant() {
+        @Override
+        public boolean hasSmallLimits() {
+            return false;
+        }
+    };
+
     default Variant forSeed(SplittableRandom random) {
         return this;
     }
