@@ -198,6 +198,7 @@ final class Stalls {
                         life.manifest().appliedIndex(),
                         puller.caughtUpIndex(),
                         puller.stats(),
+                        life.calls().files().underWay() > 0,
                         Duration.ZERO));
                 puller.followsLog(health.isFit());
                 kernel.pause(SECOND);
