@@ -44,19 +44,9 @@ final class SortedEntries extends AbstractMap<FilePath, FileEntry> implements So
         return new AbstractSet<>() {
             @Override
             public Iterator<Map.Entry<FilePath, FileEntry>> iterator() {
-                Iterator<FileEntry> rest = entries.iterator();
-                return new Iterator<>() {
-                    @Override
-                    public boolean hasNext() {
-                        return rest.hasNext();
-                    }
-
-                    @Override
-                    public Map.Entry<FilePath, FileEntry> next() {
-                        FileEntry entry = rest.next();
-                        return Map.entry(entry.path(), entry);
-                    }
-                };
+                return entries.stream()
+                        .map(entry -> Map.entry(entry.path(), entry))
+                        .iterator();
             }
 
             @Override

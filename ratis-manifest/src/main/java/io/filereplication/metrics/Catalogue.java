@@ -55,7 +55,6 @@ public final class Catalogue {
             gauge(
                     "caught_up_index",
                     "This node has every wanted file of the manifest up to this log index; -1 if unknown",
-                    "",
                     r -> r.readiness().caughtUpIndex()),
             gauge(
                     "problem",
@@ -70,7 +69,7 @@ public final class Catalogue {
 
     /** Metrics of the group's members, and of this node's process. */
     private static final List<Metric> MEMBERS = List.of(
-            gauge("leader", "1 if this node is the leader", "", r -> r.members().isLeader() ? 1 : 0),
+            gauge("leader", "1 if this node is the leader", r -> r.members().isLeader() ? 1 : 0),
             gauge(
                     "has_leader",
                     "1 if this node leads or follows a leader",
@@ -81,7 +80,7 @@ public final class Catalogue {
                     "1 if the writes or linearizable reads of this node have failed for 10 to 20 s",
                     "Page if it is 1: the status has the cause",
                     r -> r.members().writesFail() ? 1 : 0),
-            gauge("voters", "Voters of the group", "", r -> r.members().voters()),
+            gauge("voters", "Voters of the group", r -> r.members().voters()),
             gauge(
                     "voters_responding",
                     "Voters that have answered this node within 25 s, this node included",
@@ -103,15 +102,10 @@ public final class Catalogue {
                     "Free space on the disk of the files",
                     "Look if it is less than a tenth of the disk",
                     r -> r.host().freeBytes()),
-            gauge(
-                    "disk_bytes",
-                    "Size of the disk of the files",
-                    "",
-                    r -> r.host().diskBytes()),
+            gauge("disk_bytes", "Size of the disk of the files", r -> r.host().diskBytes()),
             gauge(
                     "trash_files",
                     "Deleted and replaced files that this node can restore",
-                    "",
                     r -> r.host().trashFiles()),
             gauge(
                     "trash_bytes",
@@ -121,7 +115,6 @@ public final class Catalogue {
             gauge(
                     "trash_max_bytes",
                     "Limit of the trash's size; 0 if the trash is off",
-                    "",
                     r -> r.host().trashMaxBytes()),
             fraction(
                     "trash_oldest_age_seconds",
@@ -144,7 +137,7 @@ public final class Catalogue {
     private static final List<Metric> PULL_NUMBERS =
             Arrays.stream(PullNumber.values()).map(Catalogue::metric).toList();
 
-    private static final List<Metric> PULL_RATES = List.of(
+    private static final List<Metric> PULL = List.of(
             rate(
                     "pulled_per_second",
                     "Files of other nodes published here per second",
@@ -158,29 +151,7 @@ public final class Catalogue {
                     List.of("kind"),
                     "Forged or misplaced messages, by kind",
                     "Page if it grows: somebody between the nodes changes, repeats or forges messages",
-                    Catalogue::rejections));
-
-    private static final List<Metric> PULL_PEERS = List.of(
-            counters(
-                    "pull_peer_files",
-                    PEER,
-                    "Complete files received from each member",
-                    "",
-                    r -> byPeer(r.pull().peers(), PeerPullStats::files)),
-            counters(
-                    "pull_peer_bytes",
-                    PEER,
-                    "Verified bytes received from each member",
-                    "",
-                    r -> byPeer(r.pull().peers(), PeerPullStats::bytes)),
-            counters(
-                    "pull_peer_failures",
-                    List.of("peer", "reason"),
-                    "Files that each member failed to send, by reason",
-                    "Look if checksum_mismatch, authentication or unsupported_version is above 0 for a member",
-                    Catalogue::failures));
-
-    private static final List<Metric> PULL_TIMES = List.of(
+                    Catalogue::rejections),
             durations(
                     "registered_to_published_seconds",
                     "Time from when this node learns of another node's new file until the file is published here",
@@ -205,7 +176,25 @@ public final class Catalogue {
                     "publish_seconds",
                     "Time for fsync and rename of a verified file",
                     "Look if it grows: the disk is slow or busy",
-                    r -> r.pulling().publish()));
+                    r -> r.pulling().publish()),
+            counters(
+                    "pull_peer_files",
+                    PEER,
+                    "Complete files received from each member",
+                    "",
+                    r -> byPeer(r.pull().peers(), PeerPullStats::files)),
+            counters(
+                    "pull_peer_bytes",
+                    PEER,
+                    "Verified bytes received from each member",
+                    "",
+                    r -> byPeer(r.pull().peers(), PeerPullStats::bytes)),
+            counters(
+                    "pull_peer_failures",
+                    List.of("peer", "reason"),
+                    "Files that each member failed to send, by reason",
+                    "Look if checksum_mismatch, authentication or unsupported_version is above 0 for a member",
+                    Catalogue::failures));
 
     /** The names are those of {@link io.filereplication.serve.ServeStats#toMap()} with the prefix {@code serve_}. Reasons and kinds are labels. */
     private static final List<Metric> SERVE = List.of(
@@ -222,24 +211,17 @@ public final class Catalogue {
             gauge(
                     "serve_sessions_proven",
                     "Sessions of members that have proven the secret",
-                    "",
                     r -> r.serve().provenSessions()),
             gauge(
                     "serve_sessions_unproven",
                     "New sessions whose peer has not proven the secret yet",
-                    "",
                     r -> r.serve().unprovenSessions()),
             counter(
                     "serve_requests",
                     "Requests of authenticated peers",
-                    "",
                     r -> r.serve().requests()),
-            counter(
-                    "serve_files",
-                    "Whole or partial files sent",
-                    "",
-                    r -> r.serve().files()),
-            counter("serve_bytes", "File bytes sent", "", r -> r.serve().bytes()),
+            counter("serve_files", "Whole or partial files sent", r -> r.serve().files()),
+            counter("serve_bytes", "File bytes sent", r -> r.serve().bytes()),
             rate(
                     "serve_bytes_per_second",
                     "File bytes sent per second",
@@ -247,7 +229,6 @@ public final class Catalogue {
             counter(
                     "serve_waits",
                     "Messages that asked a peer to wait",
-                    "",
                     r -> r.serve().waits()),
             counter(
                     "serve_stalled_readers",
@@ -257,7 +238,6 @@ public final class Catalogue {
             counter(
                     "serve_hellos",
                     "Handshakes with a genuine hello, including those that opened no session",
-                    "",
                     r -> r.serve().hellos()),
             counter(
                     "serve_unanswered",
@@ -280,9 +260,7 @@ public final class Catalogue {
                     List.of("reason"),
                     "Files and requests refused to authenticated peers, by reason",
                     "Look if not_member grows: a node outside the group still asks for files",
-                    r -> refusals(r.serve().refusals(), List.of())));
-
-    private static final List<Metric> SERVE_PEERS = List.of(
+                    r -> refusals(r.serve().refusals(), List.of())),
             gauges(
                     "serve_peer_transfers",
                     PEER,
@@ -335,7 +313,6 @@ public final class Catalogue {
             gauge(
                     "manifest_applied_index",
                     "Index of the last log entry that the manifest has applied, or -1",
-                    "",
                     r -> r.manifest().appliedIndex()),
             gauge(
                     "manifest_stopped",
@@ -345,17 +322,14 @@ public final class Catalogue {
             gauge(
                     "manifest_format",
                     "Newest enabled format of log entries",
-                    "",
                     r -> r.manifest().enabledFormat()),
             counter(
                     "manifest_log_entries",
                     "Log entries applied one by one",
-                    "",
                     r -> r.manifest().entriesApplied()),
             counter(
                     "manifest_changes",
                     "Changes that took effect",
-                    "",
                     r -> r.manifest().changesDone()),
             rate(
                     "manifest_changes_per_second",
@@ -364,17 +338,14 @@ public final class Catalogue {
             counter(
                     "manifest_changes_refused",
                     "Changes refused because they conflict or are invalid",
-                    "",
                     r -> r.manifest().changesRefused()),
             counter(
                     "manifest_changes_expired",
                     "Changes that came after their round was over; they are repeated",
-                    "",
                     r -> r.manifest().changesExpired()),
             counter(
                     "manifest_entries_without_effect",
                     "Late or repeated log entries, which changed nothing",
-                    "",
                     r -> r.manifest().entriesWithoutEffect()),
             counter(
                     "manifest_unreadable_entries",
@@ -389,22 +360,18 @@ public final class Catalogue {
             counter(
                     "manifest_replacements",
                     "How often a snapshot replaced the manifest while this node was running",
-                    "",
                     r -> r.manifest().replacements()),
             gauge(
                     "snapshot_index",
                     "Log index of the newest snapshot on disk, or -1",
-                    "",
                     r -> r.snapshots().newestIndex()),
             gauge(
                     "snapshot_installed_index",
                     "Log index of the last snapshot received from the leader, or -1",
-                    "",
                     r -> r.snapshots().installedIndex()),
             gauge(
                     "snapshot_loaded_index",
                     "Log index of the last loaded snapshot, or -1",
-                    "",
                     r -> r.manifest().loadedSnapshotIndex()),
             counter(
                     "snapshot_failures",
@@ -417,7 +384,6 @@ public final class Catalogue {
             counter(
                     "client_proposals",
                     "Log entries that this node has proposed",
-                    "",
                     r -> r.client().proposals()),
             counter(
                     "client_proposal_failures",
@@ -427,7 +393,6 @@ public final class Catalogue {
             gauge(
                     "client_proposals_in_flight",
                     "Proposals that wait for an answer",
-                    "",
                     r -> r.client().inFlight()),
             durations(
                     "client_proposal_seconds",
@@ -451,18 +416,7 @@ public final class Catalogue {
             Observation::s3Requests));
 
     private static final List<Metric> ALL = Stream.of(
-                    READINESS,
-                    MEMBERS,
-                    PULL_NUMBERS,
-                    PULL_RATES,
-                    PULL_TIMES,
-                    PULL_PEERS,
-                    SERVE,
-                    SERVE_PEERS,
-                    MANIFEST,
-                    SHIPPING,
-                    CLIENT,
-                    S3)
+                    READINESS, MEMBERS, PULL_NUMBERS, PULL, SERVE, MANIFEST, SHIPPING, CLIENT, S3)
             .flatMap(List::stream)
             .toList();
 

@@ -46,8 +46,16 @@ public sealed interface Metric {
     /** A distribution of durations. */
     record Durations(Description description, Function<Reading, DurationCounts> counts) implements Metric {}
 
+    static Metric counter(String name, String meaning, ToLongFunction<Reading> value) {
+        return counter(name, meaning, "", value);
+    }
+
     static Metric counter(String name, String meaning, String act, ToLongFunction<Reading> value) {
         return counters(name, List.of(), meaning, act, now -> Map.of(List.of(), value.applyAsLong(now)));
+    }
+
+    static Metric gauge(String name, String meaning, ToLongFunction<Reading> value) {
+        return gauge(name, meaning, "", value);
     }
 
     static Metric gauge(String name, String meaning, String act, ToLongFunction<Reading> value) {

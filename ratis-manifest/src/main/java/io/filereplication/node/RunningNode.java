@@ -56,7 +56,7 @@ public final class RunningNode implements AutoCloseable {
         } catch (IllegalArgumentException e) {
             // DNS may be unavailable just after a boot, so a restart may help.
             boolean mayPass = e.getCause() instanceof UnknownHostException;
-            throw new CommandFailure(mayPass ? ExitCode.FAILED : ExitCode.USAGE, String.valueOf(e.getMessage()), e);
+            throw (mayPass ? ExitCode.FAILED : ExitCode.USAGE).because(String.valueOf(e.getMessage()), e);
         } catch (AccessDeniedException e) {
             throw ExitCode.USAGE.because(
                     "This user may not use " + e.getFile()

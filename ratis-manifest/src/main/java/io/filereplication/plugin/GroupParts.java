@@ -67,7 +67,7 @@ final class GroupParts implements AutoCloseable {
             SharedParts node,
             LocalServer server,
             DataStreamServing serving,
-            GroupStatus.Snapshots snapshots,
+            SnapshotReport snapshots,
             boolean followsMembers) {}
 
     /**

@@ -45,14 +45,6 @@ final class GroupStatus {
     private final GroupMetrics metrics;
     private final List<Supplier<Optional<Problem>>> problemSources = new CopyOnWriteArrayList<>();
 
-    /** The state of the snapshot transfers of a server. Its methods must not block. */
-    interface Snapshots {
-        /** Returns the source of a group's numbers. Its counters never decrease, even when Ratis closes the state machine. */
-        Supplier<Numbers> numbers(RaftGroupId group);
-
-        List<Problem> problems(RaftGroupId group);
-    }
-
     /** {@code stateMachine} is null if the application's own state machine contains the manifest. {@code difference} compares the members with the application's. */
     GroupStatus(
             GroupContext context,
@@ -64,7 +56,7 @@ final class GroupStatus {
             GroupFiles files,
             DiskProbe disks,
             PullLatencies latencies,
-            Snapshots snapshots,
+            SnapshotReport snapshots,
             Supplier<Optional<Problem>> difference) {
         problemSources.addAll(List.of(difference, disks::problem));
         NodeId self = context.self();

@@ -12,14 +12,13 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reports the snapshot transfers of a server in the status and the metrics of its groups.
+ * Reports the snapshot transfers of a server in the status and the metrics of its groups. Never blocks.
  *
  * @param shipping null if Ratis transfers the snapshots
  */
-record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDemand, InstallSettingMismatch mismatch)
-        implements GroupStatus.Snapshots {
-    @Override
-    public Supplier<Numbers> numbers(RaftGroupId group) {
+record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDemand, InstallSettingMismatch mismatch) {
+    /** Returns the source of a group's numbers. Its counters never decrease, even when Ratis closes the state machine. */
+    Supplier<Numbers> numbers(RaftGroupId group) {
         AtomicReference<Numbers> last = new AtomicReference<>(Numbers.NONE);
         return () -> last.accumulateAndGet(
                 transfer(group).map(GroupTransfer::numbers).orElse(Numbers.NONE), SnapshotReport::keepCounters);
@@ -35,8 +34,7 @@ record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDe
                 Math.max(before.installations(), now.installations()));
     }
 
-    @Override
-    public List<Problem> problems(RaftGroupId group) {
+    List<Problem> problems(RaftGroupId group) {
         Optional<Problem> download = transfer(group)
                 .flatMap(GroupTransfer::download)
                 .map(progress -> Problem.Code.CATCHING_UP.problem("This node " + progress));

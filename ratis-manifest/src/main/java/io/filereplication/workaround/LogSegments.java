@@ -114,21 +114,16 @@ public final class LogSegments {
 
     private boolean follows(Segment next, Segment open) throws IOException {
         LogEntryProto last = lastEntry(open);
-        LogEntryProto first = firstEntry(next);
+        List<LogEntryProto> following = entries(next);
         return last != null
                 && last.getIndex() + 1 == next.first()
-                && (first == null || first.getTerm() >= last.getTerm())
+                && (following.isEmpty() || following.get(0).getTerm() >= last.getTerm())
                 && Files.getLastModifiedTime(next.path()).compareTo(Files.getLastModifiedTime(open.path())) >= 0;
     }
 
     private @Nullable LogEntryProto lastEntry(Segment segment) throws IOException {
         List<LogEntryProto> entries = entries(segment);
         return entries.isEmpty() ? null : entries.get(entries.size() - 1);
-    }
-
-    private @Nullable LogEntryProto firstEntry(Segment segment) throws IOException {
-        List<LogEntryProto> entries = entries(segment);
-        return entries.isEmpty() ? null : entries.get(0);
     }
 
     /** The first entry of the file and the last one. */

@@ -210,8 +210,8 @@ public final class Commit {
     }
 
     private static CommandFailure unfinished(CommandFailure failure, long done, long files) {
-        return new CommandFailure(
-                failure.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED,
+        ExitCode code = failure.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED;
+        return code.because(
                 done + " of " + files + " files are done, then this happened: " + failure.getMessage()
                         + ". Run the command again for the rest",
                 failure);

@@ -141,8 +141,8 @@ public abstract class CopyCommand extends ControlCommand {
             plan(target, parts, unused);
             return commit.runAll(parts, this);
         } catch (CommandFailure e) {
-            throw new CommandFailure(
-                    e.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED,
+            ExitCode code = e.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED;
+            throw code.because(
                     e.getMessage() + ". Markers such as _SUCCESS are named " + PARKED
                             + "_SUCCESS until the same command is run again",
                     e);

@@ -9,18 +9,9 @@ public final class CommandFailure extends Exception {
     private final ExitCode code;
     private final String remoteTrace;
 
-    public CommandFailure(ExitCode code, String sentence) {
-        this(code, sentence, "");
-    }
-
-    public CommandFailure(ExitCode code, String sentence, @Nullable Throwable cause) {
+    /** See {@link ExitCode#because}. */
+    CommandFailure(ExitCode code, String sentence, @Nullable Throwable cause, String remoteTrace) {
         super(sentence, cause);
-        this.code = code;
-        this.remoteTrace = "";
-    }
-
-    CommandFailure(ExitCode code, String sentence, String remoteTrace) {
-        super(sentence);
         this.code = code;
         this.remoteTrace = remoteTrace;
     }

@@ -1,5 +1,6 @@
 package io.filereplication.node.control;
 
+import io.filereplication.log.Closer;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.FailureProto;
 import io.filereplication.node.control.proto.ControlProtocol.OfferProto;
@@ -212,7 +213,7 @@ public final class ControlClient implements AutoCloseable {
     }
 
     private static CommandFailure failure(FailureProto failure) {
-        return new CommandFailure(ExitCode.of(failure.getCode()), failure.getSentence(), failure.getStackTrace());
+        return new CommandFailure(ExitCode.of(failure.getCode()), failure.getSentence(), null, failure.getStackTrace());
     }
 
     private CommandFailure lost(@Nullable IOException why) {
@@ -228,10 +229,6 @@ public final class ControlClient implements AutoCloseable {
 
     @Override
     public void close() {
-        try {
-            channel.close();
-        } catch (IOException e) {
-            // All results were received before, so nothing is lost.
-        }
+        Closer.closeQuietly(channel); // All results were received before, so nothing is lost.
     }
 }

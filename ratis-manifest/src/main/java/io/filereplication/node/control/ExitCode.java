@@ -34,11 +34,11 @@ public enum ExitCode {
 
     /** Returns a failure with this code. {@code sentence} includes the way out. */
     public CommandFailure because(String sentence) {
-        return new CommandFailure(this, sentence);
+        return because(sentence, null);
     }
 
     public CommandFailure because(String sentence, @Nullable Throwable cause) {
-        return new CommandFailure(this, sentence, cause);
+        return new CommandFailure(this, sentence, cause, "");
     }
 
     /** Returns the code with this number, or {@link #FAILED} for an unknown one from another build. */
