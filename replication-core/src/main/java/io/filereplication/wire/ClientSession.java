@@ -10,15 +10,12 @@ import org.jspecify.annotations.Nullable;
 /** The client's side of a session. Thread-safe. Many requests may be open in one session. */
 public final class ClientSession {
     private final ClusterSecret secret;
-    private final SessionId id;
-    private final int version;
+
     private final SessionKeys keys;
     private final AtomicLong lastCounter = new AtomicLong();
 
-    ClientSession(ClusterSecret secret, SessionId id, int version, SessionKeys keys) {
+    ClientSession(ClusterSecret secret, SessionKeys keys) {
         this.secret = secret;
-        this.id = id;
-        this.version = version;
         this.keys = keys;
     }
 
@@ -51,11 +48,10 @@ public final class ClientSession {
     private Request request(MessageKind kind, int count, ByteBuffer body, List<WantedRange> items) {
         long counter = lastCounter.incrementAndGet();
         ByteBuffer out = ByteBuffer.allocate(Protocol.REQUEST_HEADER_BYTES + body.remaining() + Protocol.TAG_BYTES);
-        out.putInt(Protocol.MAGIC).put((byte) version).put((byte) kind.code()).putShort((short) count);
-        id.write(out);
-        out.putLong(counter).put(body);
+        keys.writeHeader(out, kind, count, counter);
+        out.put(body);
         keys.tagger(kind).update(out, 0, out.position()).finish(out);
-        return new Request(out.flip(), new ResponseReader(version, id, counter, keys, kind, count, items));
+        return new Request(out.flip(), new ResponseReader(keys, counter, kind, count, items));
     }
 
     /** Number of requests created so far. */

@@ -3,7 +3,6 @@ package io.filereplication.wire;
 import io.filereplication.NodeId;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.util.Arrays;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
@@ -60,10 +59,6 @@ record Hello(int minVersion, int maxVersion, byte[] nonce, String keyId, NodeId 
         int end = bytes.length - Protocol.TAG_BYTES;
         ByteBuffer all = ByteBuffer.wrap(bytes);
         return new Tagger(key).update(all, 0, end).matches(all, end);
-    }
-
-    boolean hasNonce(byte[] other) {
-        return Arrays.equals(nonce, other);
     }
 
     /** The complete message with its tag. The tag of the response covers these bytes. */

@@ -55,7 +55,7 @@ record KeySchedule(ClusterSecret secret, Ends ends) {
         for (MessageKind kind : SessionKeys.KINDS) {
             keys.put(kind, derive(kind, version, salt, id));
         }
-        return new SessionKeys(keys);
+        return new SessionKeys(id, version, keys);
     }
 
     /** The key of requests that travel through Raft's port. Both ends name the receiver. */

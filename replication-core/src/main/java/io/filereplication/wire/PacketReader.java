@@ -33,18 +33,7 @@ public final class PacketReader {
 
     /** Returns the next {@code count} bytes in one buffer without consuming them. */
     ByteBuffer peek(int count) throws WireException {
-        int was = current;
-        int wasRemaining = remaining;
-        List<ByteBuffer> parts = take(count);
-        ByteBuffer whole = ByteBuffer.allocate(count);
-        parts.forEach(part -> whole.put(part.duplicate()));
-        current = was;
-        remaining = wasRemaining;
-        for (int i = 0; i < parts.size(); i++) {
-            ByteBuffer source = buffers.get(was + i);
-            source.position(source.position() - parts.get(i).remaining());
-        }
-        return whole.flip();
+        return new PacketReader(buffers.subList(current, buffers.size())).takeContiguous(count);
     }
 
     /** Consumes the next {@code count} bytes and returns them without copying. */

@@ -6,7 +6,6 @@ import io.filereplication.Sha256;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Encodes and decodes the items of range requests. {@link ClientSession} writes the header and the tag,
@@ -80,7 +79,7 @@ final class RequestCodec {
 
     private static RequestedItem read(FieldReader fields) throws WireException {
         int flags = fields.u8();
-        byte[] path = path(fields);
+        byte[] path = fields.bytes(fields.u16());
         Sha256 sha256 = fields.sha256();
         long size = fields.i64();
         long offset = fields.i64();
@@ -95,23 +94,11 @@ final class RequestCodec {
         if (badCopy && (offset != 0 || length != 0)) {
             return new RequestedItem.Unacceptable(RefusalCode.MALFORMED);
         }
-        if (path == null) {
-            return new RequestedItem.Unacceptable(RefusalCode.INVALID_PATH);
-        }
+
         try {
             return new WantedRange(FilePath.ofUtf8(path), sha256, size, offset, length, badCopy);
         } catch (InvalidFilePathException e) {
             return new RequestedItem.Unacceptable(RefusalCode.INVALID_PATH);
         }
-    }
-
-    /** Reads a path. Skips a path above the maximum length and returns null. */
-    private static byte @Nullable [] path(FieldReader fields) throws WireException {
-        int count = fields.u16();
-        if (count > FilePath.MAX_BYTES) {
-            fields.skip(count);
-            return null;
-        }
-        return fields.bytes(count);
     }
 }

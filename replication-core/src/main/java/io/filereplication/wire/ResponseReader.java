@@ -15,10 +15,8 @@ import org.jspecify.annotations.Nullable;
  * <p>Used by one thread. After an exception, discard the response.
  */
 public final class ResponseReader {
-    private final int version;
-    private final SessionId session;
-    private final long counter;
     private final SessionKeys keys;
+    private final long counter;
     private final MessageKind request;
     /** Number of files in the request. */
     private final int count;
@@ -40,18 +38,9 @@ public final class ResponseReader {
      * Creates the reader for a request of this kind with {@code count} files. {@code items} is empty except in a range
      * request.
      */
-    ResponseReader(
-            int version,
-            SessionId session,
-            long counter,
-            SessionKeys keys,
-            MessageKind request,
-            int count,
-            List<WantedRange> items) {
-        this.version = version;
-        this.session = session;
-        this.counter = counter;
+    ResponseReader(SessionKeys keys, long counter, MessageKind request, int count, List<WantedRange> items) {
         this.keys = keys;
+        this.counter = counter;
         this.request = request;
         this.count = count;
         this.items = items;
@@ -75,7 +64,7 @@ public final class ResponseReader {
                     WireException.Kind.SESSION_REJECTED, "The peer refused the session of this request");
         }
         FieldReader fields = new FieldReader(packet.peek(Protocol.RESPONSE_HEADER_BYTES));
-        if (fields.i32() != Protocol.MAGIC || fields.u8() != version) {
+        if (fields.i32() != Protocol.MAGIC || fields.u8() != keys.version) {
             throw WireException.malformed("A message has the wrong magic number or version");
         }
         MessageKind kind = MessageKind.of(fields.u8());
@@ -84,7 +73,7 @@ public final class ResponseReader {
             throw WireException.malformed("A message has an unknown kind");
         }
         int place = fields.u16();
-        boolean here = fields.sessionId().equals(session) && fields.i64() == counter && fields.i64() == sequence;
+        boolean here = fields.sessionId().equals(keys.id) && fields.i64() == counter && fields.i64() == sequence;
         ByteBuffer message = packet.takeContiguous(bytes);
         int tagAt = bytes - Protocol.TAG_BYTES;
         Tagger tagger = taggers.computeIfAbsent(kind, keys::tagger);

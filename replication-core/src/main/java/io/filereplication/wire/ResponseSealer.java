@@ -55,19 +55,15 @@ import java.util.Map;
  * <p>Not thread-safe. If several threads seal and send, they must hold one lock for both.
  */
 public final class ResponseSealer {
-    private final int version;
-    private final SessionId session;
-    private final long counter;
     private final SessionKeys keys;
+    private final long counter;
     private final Map<MessageKind, Tagger> taggers = new EnumMap<>(MessageKind.class);
     private long sequence;
     private long frameBytes;
 
-    ResponseSealer(int version, SessionId session, long counter, SessionKeys keys) {
-        this.version = version;
-        this.session = session;
-        this.counter = counter;
+    ResponseSealer(SessionKeys keys, long counter) {
         this.keys = keys;
+        this.counter = counter;
     }
 
     /** Announces the bytes of {@code item} from {@code offset}. {@code prefix} is the digest of the bytes before them. */
@@ -140,12 +136,8 @@ public final class ResponseSealer {
 
     private int begin(ByteBuffer target, MessageKind kind, int item) {
         int start = target.position();
-        target.putInt(Protocol.MAGIC)
-                .put((byte) version)
-                .put((byte) kind.code())
-                .putShort((short) item);
-        session.write(target);
-        target.putLong(counter).putLong(sequence++);
+        keys.writeHeader(target, kind, item, counter);
+        target.putLong(sequence++);
         return start;
     }
 

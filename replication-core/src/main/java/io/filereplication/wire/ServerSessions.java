@@ -4,6 +4,7 @@ import io.filereplication.GroupId;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.Iterator;
@@ -135,7 +136,7 @@ public final class ServerSessions {
         SessionKeys keys = schedule.sessionKeys(version, hello.nonce(), nonce, id);
         byte[] response =
                 HelloResponse.write(hello, nonce, id, version, schedule.helloResponseKey(hello.nonce(), nonce));
-        ServerSession session = new ServerSession(id, secret, version, keys, nanoTime.getAsLong(), hello, response);
+        ServerSession session = new ServerSession(secret, keys, nanoTime.getAsLong(), hello, response);
         ServerSession stored = store(session);
         return stored == null
                 ? withoutSession(HelloResponse.TOO_MANY_SESSIONS, hello, nonce, schedule)
@@ -158,19 +159,19 @@ public final class ServerSessions {
     private synchronized @Nullable ServerSession store(ServerSession session) throws WireException {
         expire();
         ServerSession before = unproven.values().stream()
-                .filter(other -> other.client.equals(session.client) && other.hello.hasNonce(session.hello.nonce()))
+                .filter(other -> other.client.equals(session.client) && Arrays.equals(other.nonce, session.nonce))
                 .findFirst()
                 .orElse(null);
         if (before != null) {
             return before;
         }
-        if (heard.contains(session.hello.nonce())) {
+        if (heard.contains(session.nonce)) {
             throw WireException.forged(ProofFailure.REPEATED_HELLO, "A hello was used again after its session");
         }
         if (!evictForUnproven(session.client)) {
             return null;
         }
-        heard.add(session.hello.nonce());
+        heard.add(session.nonce);
         unproven.put(session.id, session);
         return session;
     }
@@ -226,8 +227,8 @@ public final class ServerSessions {
         }
         prove(session, counter, members.members());
         ByteBuffer body = request.slice(Protocol.REQUEST_HEADER_BYTES, end - Protocol.REQUEST_HEADER_BYTES);
-        ResponseSealer sealer = new ResponseSealer(session.version, id, counter, session.keys);
-        return new ProvenRequest(session.client, version == session.version, kind, count, body, sealer);
+        ResponseSealer sealer = new ResponseSealer(session.keys, counter);
+        return new ProvenRequest(session.client, version == session.keys.version, kind, count, body, sealer);
     }
 
     private ServerSession find(SessionId id) throws WireException {
@@ -345,10 +346,10 @@ public final class ServerSessions {
         final SessionId id;
         final NodeId client;
         final ClusterSecret secret;
-        final int version;
+
         final SessionKeys keys;
         final long begunNanos;
-        final Hello hello;
+        final byte[] nonce;
         final byte[] response;
         final ReplayWindow window = new ReplayWindow();
         /** The time since which this session has not been a proven session of a member. */
@@ -357,23 +358,16 @@ public final class ServerSessions {
         long usedNanos;
         long requests;
 
-        ServerSession(
-                SessionId id,
-                ClusterSecret secret,
-                int version,
-                SessionKeys keys,
-                long begunNanos,
-                Hello hello,
-                byte[] response) {
-            this.id = id;
+        ServerSession(ClusterSecret secret, SessionKeys keys, long begunNanos, Hello hello, byte[] response) {
+            this.id = keys.id;
             this.client = hello.client();
             this.secret = secret;
-            this.version = version;
+
             this.keys = keys;
             this.begunNanos = begunNanos;
             this.unprovenSinceNanos = begunNanos;
             this.usedNanos = begunNanos;
-            this.hello = hello;
+            this.nonce = hello.nonce();
             this.response = response;
         }
     }

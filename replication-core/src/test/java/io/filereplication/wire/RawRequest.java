@@ -53,14 +53,14 @@ final class RawRequest {
     List<ResponseMessage> answerTo(int version, int count, byte[] body, WantedRange wanted)
             throws IOException, WireException {
         List<ByteBuffer> packets = serve(version, MessageKind.REQUEST, count, ++counter, body);
-        ResponseReader reader = new ResponseReader(1, id, counter, keys, MessageKind.REQUEST, 1, List.of(wanted));
+        ResponseReader reader = new ResponseReader(keys, counter, MessageKind.REQUEST, 1, List.of(wanted));
         return Wired.read(reader, packets.stream().map(Wired::copy).toList());
     }
 
     /** Returns the answer to a question for snapshots with this number of files and body. */
     ResponseMessage answerToQuestion(int count, byte[] body) throws IOException, WireException {
         List<ByteBuffer> packets = serve(1, MessageKind.SNAPSHOTS, count, ++counter, body);
-        ResponseReader reader = new ResponseReader(1, id, counter, keys, MessageKind.SNAPSHOTS, 0, List.of());
+        ResponseReader reader = new ResponseReader(keys, counter, MessageKind.SNAPSHOTS, 0, List.of());
         return reader.next(new PacketReader(packets));
     }
 

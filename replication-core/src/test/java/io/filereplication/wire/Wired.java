@@ -10,10 +10,13 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
+import javax.crypto.spec.SecretKeySpec;
 import org.assertj.core.api.Condition;
 
 /** Two nodes that exchange messages by hand, for tests of the protocol. */
@@ -90,15 +93,17 @@ final class Wired {
 
     /** Returns the client's side of a session without a handshake. */
     static ClientSession session(int version, SessionId id, SessionKeys keys) {
-        return new ClientSession(new ClusterSecret("k1", SECRET), id, version, keys);
+        Map<MessageKind, SecretKeySpec> same =
+                SessionKeys.KINDS.stream().collect(Collectors.toMap(kind -> kind, keys::key));
+        return new ClientSession(new ClusterSecret("k1", SECRET), new SessionKeys(id, version, same));
     }
 
     static ResponseSealer sealer(long counter) {
-        return new ResponseSealer(1, new SessionId(5, 6), counter, KEYS);
+        return new ResponseSealer(KEYS, counter);
     }
 
     static ResponseReader reader(long counter, List<WantedRange> items) {
-        return new ResponseReader(1, new SessionId(5, 6), counter, KEYS, MessageKind.REQUEST, items.size(), items);
+        return new ResponseReader(KEYS, counter, MessageKind.REQUEST, items.size(), items);
     }
 
     /** The requested files that {@link #answer} answers. */
