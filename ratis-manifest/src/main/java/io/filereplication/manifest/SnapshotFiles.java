@@ -14,6 +14,7 @@ import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
@@ -96,17 +97,15 @@ final class SnapshotFiles implements StateMachineStorage {
      */
     private void takeBack() throws IOException {
         for (Path replaced : replacedDirectories()) {
-            try (DirectoryStream<Path> files = Files.newDirectoryStream(replaced)) {
-                for (Path file : files) {
-                    Path target = directory().resolve(nameOf(file));
-                    if (NAME.matcher(nameOf(file)).matches() && !Files.exists(target)) {
-                        log.get()
-                                .warn(
-                                        LOG,
-                                        "takes back {}, because the installation of another snapshot was interrupted",
-                                        file);
-                        Files.move(file, target, StandardCopyOption.ATOMIC_MOVE);
-                    }
+            for (Path file : RaftDirectory.list(replaced, "snapshot.*")) {
+                Path target = directory().resolve(nameOf(file));
+                if (NAME.matcher(nameOf(file)).matches() && !Files.exists(target)) {
+                    log.get()
+                            .warn(
+                                    LOG,
+                                    "takes back {}, because the installation of another snapshot was interrupted",
+                                    file);
+                    Files.move(file, target, StandardCopyOption.ATOMIC_MOVE);
                 }
             }
         }
@@ -196,8 +195,7 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     private static String nameOf(Path file) {
-        Path name = file.getFileName();
-        return name == null ? "" : name.toString();
+        return Objects.toString(file.getFileName(), "");
     }
 
     @SuppressWarnings("NullAway") // If a file has no digest, Ratis computes it while it sends the file.
@@ -293,25 +291,21 @@ final class SnapshotFiles implements StateMachineStorage {
 
     /** Deletes damaged snapshots, and digests that Ratis wrote for snapshots that are gone. */
     private void deleteLeftovers() throws IOException {
-        try (DirectoryStream<Path> files = Files.newDirectoryStream(directory())) {
-            for (Path file : files) {
-                Matcher digest = DIGEST_NAME.matcher(nameOf(file));
-                boolean orphan = digest.matches() && !Files.exists(file.resolveSibling(digest.group(1)));
-                // Builds up to 0.3.0 gave this name to the snapshots of other state machines too.
-                boolean isDamaged = nameOf(file).endsWith(DAMAGED)
-                        && RaftDirectory.Beginning.of(file) != RaftDirectory.Beginning.OTHER;
-                if (orphan || isDamaged) {
-                    Files.deleteIfExists(file);
-                }
+        for (Path file : RaftDirectory.list(directory(), "*")) {
+            Matcher digest = DIGEST_NAME.matcher(nameOf(file));
+            boolean orphan = digest.matches() && !Files.exists(file.resolveSibling(digest.group(1)));
+            // Builds up to 0.3.0 gave this name to the snapshots of other state machines too.
+            boolean isDamaged =
+                    nameOf(file).endsWith(DAMAGED) && RaftDirectory.Beginning.of(file) != RaftDirectory.Beginning.OTHER;
+            if (orphan || isDamaged) {
+                Files.deleteIfExists(file);
             }
         }
     }
 
     /** Returns true if a damaged snapshot was renamed and no snapshot has been written since. */
     boolean hasDamaged() throws IOException {
-        try (DirectoryStream<Path> files = Files.newDirectoryStream(directory(), "*" + DAMAGED)) {
-            return files.iterator().hasNext();
-        }
+        return !RaftDirectory.list(directory(), "*" + DAMAGED).isEmpty();
     }
 
     @Override

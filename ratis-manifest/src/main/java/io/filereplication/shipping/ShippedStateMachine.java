@@ -18,12 +18,12 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
-import org.apache.ratis.server.storage.FileInfo;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.StateMachineStorage;
 import org.apache.ratis.statemachine.TransactionContext;
+import org.apache.ratis.statemachine.impl.FileListSnapshotInfo;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
@@ -128,20 +128,9 @@ public final class ShippedStateMachine
     @Override
     public @Nullable SnapshotInfo getLatestSnapshot() {
         SnapshotId snapshot = shipped.installing();
-        if (snapshot == null) {
-            return own.getLatestSnapshot();
-        }
-        return new SnapshotInfo() {
-            @Override
-            public TermIndex getTermIndex() {
-                return TermIndex.valueOf(snapshot.term(), snapshot.index());
-            }
-
-            @Override
-            public List<FileInfo> getFiles() {
-                return List.of();
-            }
-        };
+        return snapshot == null
+                ? own.getLatestSnapshot()
+                : new FileListSnapshotInfo(List.of(), snapshot.term(), snapshot.index());
     }
 
     @Override

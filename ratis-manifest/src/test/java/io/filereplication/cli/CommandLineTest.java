@@ -165,7 +165,7 @@ class CommandLineTest {
                         .build());
         for (RequestProto request : newer) {
             try (ControlClient client = ControlClient.connect(home.resolve("control.socket"))) {
-                assertThatThrownBy(() -> client.run(request, reply -> {}))
+                assertThatThrownBy(() -> client.run(request.toBuilder(), reply -> {}))
                         .isInstanceOfSatisfying(
                                 CommandFailure.class,
                                 rejected -> assertThat(rejected.code()).isEqualTo(ExitCode.USAGE))

@@ -418,7 +418,7 @@ class TreeCommandsTest {
                 .setUnless(last.getOrDefault("switch", 0L))
                 .setUnlessFingerprint(last.getOrDefault("fingerprint", 0L));
         try (ControlClient client = ControlClient.connect(home.resolve(ControlSocket.DEFAULT_NAME))) {
-            return client.run(RequestProto.newBuilder().setView(view).build(), reply -> {})
+            return client.run(RequestProto.newBuilder().setView(view), reply -> {})
                     .getTotalsMap();
         }
     }

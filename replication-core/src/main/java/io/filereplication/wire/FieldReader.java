@@ -39,12 +39,6 @@ final class FieldReader {
         return taken;
     }
 
-    /** Skips {@code count} bytes. */
-    void skip(int count) throws WireException {
-        ByteBuffer there = need(count);
-        there.position(there.position() + count);
-    }
-
     Sha256 sha256() throws WireException {
         return Sha256.read(need(Sha256.BYTES));
     }

@@ -48,7 +48,7 @@ record Hello(int minVersion, int maxVersion, byte[] nonce, String keyId, NodeId 
         byte[] nonce = fields.bytes(Protocol.NONCE_BYTES);
         String keyId = fields.string(ClusterSecret.MAX_KEY_ID_BYTES);
         NodeId client = fields.nodeId();
-        fields.skip(Protocol.TAG_BYTES);
+        byte[] unusedTag = fields.bytes(Protocol.TAG_BYTES);
         fields.end();
         byte[] whole = new byte[message.remaining()];
         message.duplicate().get(whole);

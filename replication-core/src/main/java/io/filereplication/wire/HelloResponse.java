@@ -52,7 +52,7 @@ record HelloResponse(int minVersion, int maxVersion, byte[] nonce, SessionId ses
         byte[] nonce = fields.bytes(Protocol.NONCE_BYTES);
         SessionId id = fields.sessionId();
         int version = fields.u8();
-        fields.skip(Protocol.TAG_BYTES);
+        byte[] unusedTag = fields.bytes(Protocol.TAG_BYTES);
         fields.end();
         return new HelloResponse(min, max, nonce, id, version);
     }

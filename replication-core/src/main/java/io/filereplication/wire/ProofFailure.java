@@ -1,5 +1,6 @@
 package io.filereplication.wire;
 
+import java.util.EnumSet;
 import java.util.List;
 
 /**
@@ -30,15 +31,7 @@ public enum ProofFailure {
     /** A response message is authentic but misplaced: replayed, reordered, or from another request. */
     ANSWER_PLACE;
 
-    private static final List<ProofFailure> OF_SERVERS = List.of(
-            MALFORMED,
-            UNKNOWN_KEY,
-            HELLO_TAG,
-            REPEATED_HELLO,
-            UNKNOWN_SESSION,
-            WITHDRAWN_SECRET,
-            REQUEST_TAG,
-            REPEATED_COUNTER);
+    private static final List<ProofFailure> OF_SERVERS = List.copyOf(EnumSet.range(MALFORMED, REPEATED_COUNTER));
 
     /** Returns the failures that a server can detect in the messages of clients. */
     public static List<ProofFailure> ofServers() {

@@ -195,8 +195,7 @@ public final class BackupCommand extends ControlCommand {
                                     .setName(name)
                                     .setPrefix(prefix())
                                     .setLocal(local)
-                                    .setWaitMillis(wait.toMillis()))
-                            .build(),
+                                    .setWaitMillis(wait.toMillis())),
                     reply -> progress.show(reply, streams));
             totals = done.getTotalsMap();
         }

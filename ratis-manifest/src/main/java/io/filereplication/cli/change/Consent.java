@@ -41,8 +41,7 @@ public final class Consent {
                 for (int from = 0; from < paths.size(); from += PAGE_PATHS) {
                     PathsProto.Builder page = PathsProto.newBuilder()
                             .addAllPaths(paths.subList(from, Math.min(paths.size(), from + PAGE_PATHS)));
-                    DoneProto loss = client.runIfKnown(
-                            RequestProto.newBuilder().setLoss(page).build(), reply -> {});
+                    DoneProto loss = client.runIfKnown(RequestProto.newBuilder().setLoss(page), reply -> {});
                     if (loss == null) {
                         return false;
                     }

@@ -61,9 +61,8 @@ public final class TrashCommand {
             consent.ask(
                     "Destroy " + (name == null ? "all files" : name) + " in the trash of every member for good?",
                     streams);
-            RequestProto request = RequestProto.newBuilder()
-                    .setEmptyTrash(name == null ? "" : name.path().value() + (name.isDirectory() ? "/" : ""))
-                    .build();
+            RequestProto.Builder request = RequestProto.newBuilder()
+                    .setEmptyTrash(name == null ? "" : name.path().value() + (name.isDirectory() ? "/" : ""));
             List<EmptiedTrashProto> members = new ArrayList<>();
             int code;
             boolean isRegistered;

@@ -23,22 +23,18 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** Formats the members' status for people and for scripts. */
-public final class GroupStatus {
-    private final GroupOverview group;
-    /** Empty if the node has an older build. */
-    private final String name;
-    /** A UUID; empty if the node has an older build. */
-    private final String groupId;
-    /** Null if only one node was asked. */
-    private final @Nullable WriteOutlook writes;
-
-    private GroupStatus(GroupOverview group, String name, String groupId, @Nullable WriteOutlook writes) {
-        this.group = group;
-        this.name = name;
-        this.groupId = groupId;
-        this.writes = writes;
-    }
+/**
+ * Formats the members' status for people and for scripts.
+ *
+ * @param name empty if the node has an older build
+ * @param groupId a UUID; empty if the node has an older build
+ * @param writes null if only one node was asked
+ */
+public record GroupStatus(
+        GroupOverview group,
+        String name,
+        String groupId,
+        @Nullable WriteOutlook writes) {
 
     /** {@code due} is a log index that every member should have applied by now, or -1. */
     static GroupStatus of(List<MemberProto> replies, long due) {
@@ -56,21 +52,6 @@ public final class GroupStatus {
     /** Returns a copy that begins with the name of the group and, if all members were asked, says if writes go on. */
     GroupStatus titled(String groupName, String uuid, boolean isOfAll) {
         return new GroupStatus(group, groupName, uuid, isOfAll ? WriteOutlook.of(group) : null);
-    }
-
-    /** See {@link GroupOverview#committedIndex}. */
-    long committedIndex() {
-        return group.committedIndex();
-    }
-
-    /** See {@link GroupOverview#hasApplied}. */
-    boolean hasApplied(long index) {
-        return group.hasApplied(index);
-    }
-
-    /** See {@link GroupOverview#isHealthy}. */
-    boolean isHealthy() {
-        return group.isHealthy();
     }
 
     List<String> lines(boolean json) {
@@ -161,8 +142,8 @@ public final class GroupStatus {
                         .put("reason", reason)
                         .put("address", group.address(id).orElse(null))
                         .put("problem_details", List.of(json(group.silence(id))))));
-        return Json.of("committed_index", committedIndex())
-                .put("well", isHealthy())
+        return Json.of("committed_index", group.committedIndex())
+                .put("well", group.isHealthy())
                 .put("members", members)
                 .put("group", name.isEmpty() ? null : name)
                 .put("group_id", groupId.isEmpty() ? null : groupId)

@@ -3,7 +3,6 @@ package io.filereplication.cli.cluster;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.MemberProto;
@@ -60,18 +59,18 @@ public final class StatusCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure, InterruptedException {
         if (watch == null) {
-            GroupStatus group = pollUntilApplied();
-            show(group);
+            GroupStatus status = pollUntilApplied();
+            show(status);
             streams.requireWritten();
-            return (!check || group.isHealthy() ? ExitCode.OK : ExitCode.NOT_WELL).number();
+            return (!check || status.group().isHealthy() ? ExitCode.OK : ExitCode.NOT_WELL).number();
         }
-        GroupStatus group = poll(-1);
+        GroupStatus status = poll(-1);
         clear();
-        show(group);
+        show(status);
         // An error means that nobody reads the output any more.
         while (!streams.out().checkError()) {
             TimeUnit.MILLISECONDS.sleep(watch.toMillis());
-            group = refresh(group);
+            status = refresh(status);
         }
         return ExitCode.OK.number();
     }
@@ -82,22 +81,22 @@ public final class StatusCommand extends ControlCommand {
      */
     private GroupStatus pollUntilApplied() throws CommandFailure, InterruptedException {
         long end = System.nanoTime() + timeout.toNanos();
-        GroupStatus group = poll(-1);
-        long due = group.committedIndex();
-        while (!group.hasApplied(due) && System.nanoTime() - end < 0) {
+        GroupStatus status = poll(-1);
+        long due = status.group().committedIndex();
+        while (!status.group().hasApplied(due) && System.nanoTime() - end < 0) {
             TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
-            group = poll(due);
+            status = poll(due);
         }
-        return group;
+        return status;
     }
 
     /** Polls again. The watch continues if the node is unreachable, because the user may be waiting for its restart. */
     private GroupStatus refresh(GroupStatus before) {
         try {
-            GroupStatus group = poll(before.committedIndex());
+            GroupStatus status = poll(before.group().committedIndex());
             clear();
-            show(group);
-            return group;
+            show(status);
+            return status;
         } catch (CommandFailure e) {
             clear();
             streams.notice(e.getMessage());
@@ -112,21 +111,17 @@ public final class StatusCommand extends ControlCommand {
         }
     }
 
-    private void show(GroupStatus group) {
-        group.lines(output.json).forEach(streams::result);
+    private void show(GroupStatus status) {
+        status.lines(output.json).forEach(streams::result);
         streams.out().flush();
     }
 
     private GroupStatus poll(long due) throws CommandFailure {
         List<MemberProto> replies = new ArrayList<>();
-        try (ControlClient client = node.connect()) {
-            DoneProto done = client.run(
-                    RequestProto.newBuilder()
-                            .setStatus(MembersProto.newBuilder()
-                                    .setWaitMillis(local ? 0 : Math.max(1, timeout.toMillis())))
-                            .build(),
-                    reply -> replies.add(reply.getMember()));
-            return GroupStatus.of(replies, due).titled(done.getGroup(), done.getGroupId(), !local);
-        }
+        MembersProto.Builder members =
+                MembersProto.newBuilder().setWaitMillis(local ? 0 : Math.max(1, timeout.toMillis()));
+        DoneProto done =
+                node.run(RequestProto.newBuilder().setStatus(members), reply -> replies.add(reply.getMember()));
+        return GroupStatus.of(replies, due).titled(done.getGroup(), done.getGroupId(), !local);
     }
 }

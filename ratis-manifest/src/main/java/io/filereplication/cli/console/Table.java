@@ -1,7 +1,9 @@
 package io.filereplication.cli.console;
 
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 
 /**
@@ -10,31 +12,25 @@ import java.util.stream.Stream;
  */
 public final class Table {
     private final List<List<String>> rows = new ArrayList<>();
+    private final Map<Integer, Integer> widths = new HashMap<>();
 
     public Table row(String... cells) {
         rows.add(Stream.of(cells).map(Paths::printable).toList());
+        for (int i = 0; i < cells.length - 1; i++) {
+            widths.merge(i, cells[i].length(), Math::max);
+        }
         return this;
     }
 
     public List<String> lines() {
-        List<Integer> widths = new ArrayList<>();
-        for (List<String> row : rows) {
-            for (int i = 0; i < row.size() - 1; i++) {
-                int width = row.get(i).length();
-                if (i == widths.size()) {
-                    widths.add(width);
-                } else {
-                    widths.set(i, Math.max(widths.get(i), width));
-                }
-            }
-        }
-        return rows.stream().map(row -> line(row, widths)).toList();
+        return rows.stream().map(this::line).toList();
     }
 
-    private static String line(List<String> row, List<Integer> widths) {
+    private String line(List<String> row) {
         StringBuilder line = new StringBuilder();
         for (int i = 0; i < row.size() - 1; i++) {
-            line.append(row.get(i)).append(" ".repeat(widths.get(i) - row.get(i).length() + 2));
+            line.append(row.get(i))
+                    .append(" ".repeat(widths.getOrDefault(i, 0) - row.get(i).length() + 2));
         }
         return line.append(row.get(row.size() - 1)).toString().stripTrailing();
     }

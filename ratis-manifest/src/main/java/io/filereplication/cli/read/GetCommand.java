@@ -137,11 +137,10 @@ public final class GetCommand extends ControlCommand {
     /** Writes the file to {@code out}, and fails unless its bytes were the registered ones. */
     private ContentProto receive(FilePath wanted, OutputStream out, ControlClient client, Progress progress)
             throws CommandFailure {
-        RequestProto request = RequestProto.newBuilder()
+        RequestProto.Builder request = RequestProto.newBuilder()
                 .setGet(GetProto.newBuilder()
                         .setPath(ByteString.copyFrom(wanted.toUtf8()))
-                        .setWaitMillis(wait.toMillis()))
-                .build();
+                        .setWaitMillis(wait.toMillis()));
         ContentProto.Builder content = ContentProto.newBuilder();
         Reception reception = new Reception(out);
         client.run(request, reply -> {

@@ -60,10 +60,7 @@ public final class StatCommand extends ControlCommand {
                                         + " on this node: 'ls' lists the registered files");
             }
             var holders = MembersProto.newBuilder().setPath(Paths.bytes(path)).setWaitMillis(timeout.toMillis());
-            files.client()
-                    .run(
-                            RequestProto.newBuilder().setHolders(holders).build(),
-                            reply -> members.add(reply.getMember()));
+            files.client().run(RequestProto.newBuilder().setHolders(holders), reply -> members.add(reply.getMember()));
         }
         print(entry, members);
         streams.requireWritten();

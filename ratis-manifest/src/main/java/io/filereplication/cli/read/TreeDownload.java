@@ -78,9 +78,8 @@ final class TreeDownload {
 
     /** Copies the files, prints the totals, and returns the exit code. */
     int run(Duration wait) throws CommandFailure, IOException {
-        RequestProto request = RequestProto.newBuilder()
-                .setGetTree(TreeProto.newBuilder().setPrefix(prefix).setWaitMillis(wait.toMillis()))
-                .build();
+        RequestProto.Builder request = RequestProto.newBuilder()
+                .setGetTree(TreeProto.newBuilder().setPrefix(prefix).setWaitMillis(wait.toMillis()));
         Map<String, Long> totals;
         try {
             totals = client.run(request, this::accept).getTotalsMap();

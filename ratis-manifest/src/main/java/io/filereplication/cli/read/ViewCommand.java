@@ -190,8 +190,7 @@ public final class ViewCommand extends ControlCommand {
                                     .setDirectory(target.toString())
                                     .setUnless(unlessSwitch)
                                     .setUnlessFingerprint(unlessFingerprint)
-                                    .setWaitMillis(timeout.toMillis()))
-                            .build(),
+                                    .setWaitMillis(timeout.toMillis())),
                     reply -> progress.show(reply.getProgress()));
             return done.getTotalsMap();
         }

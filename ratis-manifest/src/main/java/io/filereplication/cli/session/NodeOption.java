@@ -45,7 +45,7 @@ public final class NodeOption {
     public <E extends Exception> DoneProto run(RequestProto.Builder request, Replies<E> replies)
             throws CommandFailure, E {
         try (ControlClient client = connect()) {
-            return client.run(request.build(), replies);
+            return client.run(request, replies);
         }
     }
 
@@ -53,7 +53,7 @@ public final class NodeOption {
     public <E extends Exception> @Nullable DoneProto runIfKnown(RequestProto.Builder request, Replies<E> replies)
             throws CommandFailure, E {
         try (ControlClient client = connect()) {
-            return client.runIfKnown(request.build(), replies);
+            return client.runIfKnown(request, replies);
         }
     }
 

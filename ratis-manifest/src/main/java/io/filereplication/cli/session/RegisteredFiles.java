@@ -80,9 +80,7 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
     public NodeStatus status() throws CommandFailure {
         List<MemberProto> replies = new ArrayList<>();
         client.run(
-                RequestProto.newBuilder()
-                        .setStatus(MembersProto.getDefaultInstance())
-                        .build(),
+                RequestProto.newBuilder().setStatus(MembersProto.getDefaultInstance()),
                 reply -> replies.add(reply.getMember()));
         return StatusMessages.decodeNode(replies.get(0).getStatus());
     }
@@ -132,7 +130,7 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
     private List<FileEntry> page(ListProto.Builder list) throws CommandFailure {
         List<FileEntry> page = new ArrayList<>();
         client.run(
-                RequestProto.newBuilder().setList(list).build(),
+                RequestProto.newBuilder().setList(list),
                 reply -> reply.getEntries().getEntriesList().forEach(entry -> page.add(ManifestCodec.entry(entry))));
         return page;
     }
@@ -161,14 +159,13 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
 
     /** Like {@link #below}, for any request. */
     public long inventory(InventoryProto request, Spool.Sink<Registered> each) throws CommandFailure, IOException {
-        DoneProto done =
-                client.run(RequestProto.newBuilder().setInventory(request).build(), reply -> {
-                    Progress.NONE.show(reply, streams);
-                    InventoryPageProto page = reply.getInventory();
-                    for (int i = 0; i < page.getEntriesCount(); i++) {
-                        each.accept(new Registered(ManifestCodec.entry(page.getEntries(i)), page.getIsLacking(i)));
-                    }
-                });
+        DoneProto done = client.run(RequestProto.newBuilder().setInventory(request), reply -> {
+            Progress.NONE.show(reply, streams);
+            InventoryPageProto page = reply.getInventory();
+            for (int i = 0; i < page.getEntriesCount(); i++) {
+                each.accept(new Registered(ManifestCodec.entry(page.getEntries(i)), page.getIsLacking(i)));
+            }
+        });
         return done.getTotalsOrDefault("files", 0);
     }
 

@@ -9,10 +9,8 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.Deque;
 import java.util.Iterator;
 import java.util.List;
 import java.util.PriorityQueue;
@@ -34,7 +32,7 @@ public final class Spool<T> implements AutoCloseable {
     private static final int BUFFER_BYTES = 16 << 10;
 
     private final Codec<T, ?> codec;
-    private final @Nullable Comparator<T> order;
+    private final Comparator<T> order;
     private final long maxHeapBytes;
     private final List<T> inHeap = new ArrayList<>();
     private final List<Run> runs = new ArrayList<>();
@@ -80,7 +78,7 @@ public final class Spool<T> implements AutoCloseable {
     /** The next item of the run with this number. */
     private record Head<T>(T item, int run) {}
 
-    Spool(Codec<T, ?> codec, @Nullable Comparator<T> order, long maxHeapBytes) {
+    Spool(Codec<T, ?> codec, Comparator<T> order, long maxHeapBytes) {
         this.codec = codec;
         this.order = order;
         this.maxHeapBytes = maxHeapBytes;
@@ -88,7 +86,7 @@ public final class Spool<T> implements AutoCloseable {
 
     /** Returns a spool that keeps the order in which its items were added. */
     public static <T> Spool<T> inOrder(Codec<T, ?> codec) {
-        return new Spool<>(codec, null, MAX_HEAP_BYTES);
+        return sorted(codec, (one, other) -> 0);
     }
 
     /** Returns a spool that sorts its items. Equal items keep their order. */
@@ -110,7 +108,7 @@ public final class Spool<T> implements AutoCloseable {
     }
 
     private void spill() throws IOException {
-        sortHeap();
+        inHeap.sort(order);
         String directory = System.getenv().getOrDefault("TMPDIR", System.getProperty("java.io.tmpdir"));
         try {
             if (file == null) {
@@ -136,15 +134,9 @@ public final class Spool<T> implements AutoCloseable {
         heapBytes = 0;
     }
 
-    private void sortHeap() {
-        if (order != null) {
-            inHeap.sort(order);
-        }
-    }
-
     /** Returns a new cursor at the first item. Add no items while it is in use. */
     public Cursor<T> read() throws IOException {
-        sortHeap();
+        inHeap.sort(order);
         Iterator<T> rest = inHeap.iterator();
         Cursor<T> last = () -> rest.hasNext() ? rest.next() : null;
         if (file == null) {
@@ -155,24 +147,12 @@ public final class Spool<T> implements AutoCloseable {
             all.add(new RunCursor(file, run));
         }
         all.add(last);
-        return order == null ? concatenate(new ArrayDeque<>(all)) : merge(all, order);
+        return merge(all);
     }
 
-    private Cursor<T> concatenate(Deque<Cursor<T>> cursors) {
-        return () -> {
-            for (; !cursors.isEmpty(); cursors.removeFirst()) {
-                T item = cursors.getFirst().next();
-                if (item != null) {
-                    return item;
-                }
-            }
-            return null;
-        };
-    }
-
-    private Cursor<T> merge(List<Cursor<T>> cursors, Comparator<T> by) throws IOException {
+    private Cursor<T> merge(List<Cursor<T>> cursors) throws IOException {
         PriorityQueue<Head<T>> heads = new PriorityQueue<>(
-                Comparator.<Head<T>, T>comparing(Head::item, by).thenComparingInt(Head::run));
+                Comparator.<Head<T>, T>comparing(Head::item, order).thenComparingInt(Head::run));
         for (int run = 0; run < cursors.size(); run++) {
             advance(cursors, run, heads);
         }

@@ -60,13 +60,14 @@ public final class ControlClient implements AutoCloseable {
     }
 
     /** Sends {@code request} and waits for its end. Returns the last reply. */
-    public <E extends Exception> DoneProto run(RequestProto request, Replies<E> replies) throws CommandFailure, E {
-        begin(request);
+    public <E extends Exception> DoneProto run(RequestProto.Builder request, Replies<E> replies)
+            throws CommandFailure, E {
+        begin(request.build());
         return finish(replies);
     }
 
     /** Like {@link #run}, for a request that older builds lack. Returns null if the node rejects it, which also ends the connection. */
-    public <E extends Exception> @Nullable DoneProto runIfKnown(RequestProto request, Replies<E> replies)
+    public <E extends Exception> @Nullable DoneProto runIfKnown(RequestProto.Builder request, Replies<E> replies)
             throws CommandFailure, E {
         try {
             return run(request, replies);

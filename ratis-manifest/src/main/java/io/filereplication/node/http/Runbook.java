@@ -8,13 +8,7 @@ import java.nio.charset.StandardCharsets;
 /**
  * The jar's copy of docs/operations.md, so that the runbook is available offline. The build renders its HTML.
  */
-final class Runbook {
-
-    private final String html;
-
-    Runbook(String html) {
-        this.html = html;
-    }
+record Runbook(String html) {
 
     /** Reads the runbook from the jar. It is empty in a development build without the document. */
     static Runbook load() {

@@ -29,7 +29,7 @@ class GroupStatusTest {
     void aMemberThatIsBehindWhatWasCommittedAWhileAgoIsNotWell() {
         GroupStatus group = GroupStatus.of(REPLIES, 90);
 
-        assertThat(group.isHealthy()).isFalse();
+        assertThat(group.group().isHealthy()).isFalse();
         assertThat(group.lines(true)).singleElement().asString().contains("\"well\":false", "\"lag\":74");
         assertThat(group.lines(false)).anyMatch(line -> line.startsWith("n2 is 74 log entries behind"));
     }
@@ -38,8 +38,8 @@ class GroupStatusTest {
     void aMemberThatIsBehindForAMomentIsWell() {
         GroupStatus group = GroupStatus.of(REPLIES, 26);
 
-        assertThat(group.isHealthy()).isTrue();
-        assertThat(group.committedIndex()).isEqualTo(100);
+        assertThat(group.group().isHealthy()).isTrue();
+        assertThat(group.group().committedIndex()).isEqualTo(100);
     }
 
     /** Both sides number their log entries from 0, so the numbers of one say nothing about the other. */
@@ -69,7 +69,7 @@ class GroupStatusTest {
 
         assertThat(before.lines(false)).anyMatch(line -> line.contains("does not catch up"));
         assertThat(after.lines(false)).noneMatch(line -> line.contains("does not catch up"));
-        assertThat(after.isHealthy()).isFalse();
+        assertThat(after.group().isHealthy()).isFalse();
     }
 
     @Test

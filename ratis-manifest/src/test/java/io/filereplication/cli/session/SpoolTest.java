@@ -26,7 +26,7 @@ public class SpoolTest {
 
     /** Returns {@code items} after they were in the file of a spool. */
     public static <T> List<T> spilled(Spool.Codec<T, ?> codec, List<T> items) throws IOException {
-        try (Spool<T> spool = new Spool<>(codec, null, 0)) {
+        try (Spool<T> spool = new Spool<>(codec, (one, other) -> 0, 0)) {
             for (T item : items) {
                 spool.add(item);
             }
@@ -36,7 +36,7 @@ public class SpoolTest {
 
     @Test
     void spilledItemsKeepTheirOrderAndCanBeReadTwice() throws IOException {
-        try (Spool<Integer> spool = new Spool<>(CODEC, null, 6_000)) {
+        try (Spool<Integer> spool = new Spool<>(CODEC, (one, other) -> 0, 6_000)) {
             for (int item : ITEMS) {
                 spool.add(item);
             }
