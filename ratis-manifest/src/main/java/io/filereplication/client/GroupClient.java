@@ -18,7 +18,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
@@ -236,10 +235,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
 
     @Override
     public Set<NodeId> others() {
-        Set<NodeId> others = new TreeSet<>();
-        members.get().forEach(peer -> others.add(RaftIds.nodeId(peer)));
-        others.remove(self);
-        return others;
+        return MemberTransport.of(self, members, this::send).others();
     }
 
     /** Sends the query to {@code member} only, as a stale read, which needs no leader. */
@@ -424,7 +420,9 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
         while (true) {
             Connected before;
             synchronized (this) {
-                checkOpen();
+                if (closed) {
+                    throw new IOException("The client of group " + group + " is closed");
+                }
                 before = current;
             }
             // Called without the lock: a server may block callers while it adds a group.
@@ -457,12 +455,6 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
                 close(before.client());
             }
             return made;
-        }
-    }
-
-    private void checkOpen() throws IOException {
-        if (closed) {
-            throw new IOException("The client of group " + group + " is closed");
         }
     }
 

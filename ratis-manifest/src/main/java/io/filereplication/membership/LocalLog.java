@@ -14,6 +14,7 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
@@ -242,8 +243,8 @@ final class LocalLog {
         return new MemberLog(
                 self,
                 log.getNextIndex() > 0 || log.getSnapshotIndex() >= 0,
-                history == null && manifest.stopped() != null ? null : text(history),
-                text(next),
+                history == null && manifest.stopped() != null ? null : Objects.toString(history, ""),
+                Objects.toString(next, ""),
                 members(),
                 hasLeader() && (knowsSessions || session != null),
                 session != null || !knowsSessions,
@@ -254,9 +255,5 @@ final class LocalLog {
                 division.getRaftConf().getCurrentPeers(RaftPeerRole.LISTENER).stream()
                         .map(RaftIds::nodeId)
                         .collect(Collectors.toSet()));
-    }
-
-    private static String text(@Nullable UUID history) {
-        return history == null ? "" : history.toString();
     }
 }

@@ -16,6 +16,7 @@ import io.filereplication.status.NodeHealth;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.RefusalCode;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -27,6 +28,7 @@ import java.util.stream.Stream;
 public final class Catalogue {
     private static final double MILLIS_PER_SECOND = 1e3;
     private static final List<String> PEER = List.of("peer");
+    private static final List<RefusalCode> REFUSALS = List.of(RefusalCode.values());
 
     /** Metrics that show if the node is ready and healthy. */
     private static final List<Metric> READINESS = List.of(
@@ -151,7 +153,7 @@ public final class Catalogue {
                     List.of("kind"),
                     "Forged or misplaced messages, by kind",
                     "Page if it grows: somebody between the nodes changes, repeats or forges messages",
-                    Catalogue::rejections),
+                    r -> byKind(r.rejections(), r.rejections().keySet(), List.of())),
             durations(
                     "registered_to_published_seconds",
                     "Time from when this node learns of another node's new file until the file is published here",
@@ -254,13 +256,13 @@ public final class Catalogue {
                     List.of("kind"),
                     "Messages that failed authentication, by kind",
                     "Page if it grows outside a rotation or a restart: a peer has a wrong secret, or somebody attacks the port",
-                    Catalogue::authFailures),
+                    r -> byKind(r.serve().authFailures(), ProofFailure.ofServers(), List.of())),
             counters(
                     "serve_refused",
                     List.of("reason"),
                     "Files and requests refused to authenticated peers, by reason",
                     "Look if not_member grows: a node outside the group still asks for files",
-                    r -> refusals(r.serve().refusals(), List.of())),
+                    r -> byKind(r.serve().refusals(), REFUSALS, List.of())),
             gauges(
                     "serve_peer_transfers",
                     PEER,
@@ -458,40 +460,22 @@ public final class Catalogue {
         return numbers;
     }
 
-    private static Map<List<String>, Number> rejections(Reading reading) {
-        Map<List<String>, Number> numbers = new HashMap<>();
-        reading.rejections().forEach((kind, count) -> numbers.put(List.of(nameOf(kind)), count));
-        return numbers;
-    }
-
-    private static Map<List<String>, Number> authFailures(Reading reading) {
-        Map<List<String>, Number> numbers = new HashMap<>();
-        for (ProofFailure kind : ProofFailure.ofServers()) {
-            numbers.put(List.of(nameOf(kind)), reading.serve().authFailures().getOrDefault(kind, 0L));
-        }
-        return numbers;
-    }
-
     private static Map<List<String>, Number> refusalsByPeer(Reading reading) {
         Map<List<String>, Number> numbers = new HashMap<>();
         reading.serve()
                 .peers()
-                .forEach((peer, stats) -> numbers.putAll(refusals(stats.refusals(), List.of(peer.value()))));
+                .forEach((peer, stats) -> numbers.putAll(byKind(stats.refusals(), REFUSALS, List.of(peer.value()))));
         return numbers;
     }
 
-    /** Includes reasons with the value 0, so that the first occurrence is visible as growth. */
-    private static Map<List<String>, Number> refusals(Map<RefusalCode, Long> refusals, List<String> labelsBefore) {
+    /** Includes kinds with the value 0, so that the first occurrence is visible as growth. */
+    private static <K extends Enum<K>> Map<List<String>, Number> byKind(
+            Map<K, Long> counts, Collection<K> kinds, List<String> labelsBefore) {
         Map<List<String>, Number> numbers = new HashMap<>();
-        for (RefusalCode reason : RefusalCode.values()) {
-            List<String> labels = Stream.concat(labelsBefore.stream(), Stream.of(nameOf(reason)))
-                    .toList();
-            numbers.put(labels, refusals.getOrDefault(reason, 0L));
+        for (K kind : kinds) {
+            Stream<String> label = Stream.of(kind.name().toLowerCase(Locale.ROOT));
+            numbers.put(Stream.concat(labelsBefore.stream(), label).toList(), counts.getOrDefault(kind, 0L));
         }
         return numbers;
-    }
-
-    private static String nameOf(Enum<?> constant) {
-        return constant.name().toLowerCase(Locale.ROOT);
     }
 }

@@ -26,32 +26,26 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
 import java.util.function.ObjIntConsumer;
-import java.util.function.Supplier;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A running node with its control socket and HTTP endpoint. Thread-safe. */
-public final class RunningNode implements AutoCloseable {
+/**
+ * A running node with its control socket and HTTP endpoint. Thread-safe.
+ *
+ * @param http the address of the HTTP endpoint, or null
+ */
+public record RunningNode(
+        FileReplicationNode node, @Nullable InetSocketAddress http, Closer parts) implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RunningNode.class);
-
-    private final Closer parts;
-    private Supplier<Optional<RaftHealth.Problem>> raftProblem = Optional::empty;
-    private Supplier<Optional<FileReplicationNode.Refusal>> refusal = Optional::empty;
-    private @Nullable InetSocketAddress http;
-
-    private RunningNode(NodeSettings settings) {
-        parts = new Closer(settings.self().getId().toString());
-    }
 
     /** Starts everything. On failure nothing stays running. */
     public static RunningNode start(NodeSettings settings) throws CommandFailure {
-        RunningNode running = new RunningNode(settings);
-        boolean started = false;
+        Closer parts = new Closer(settings.self().getId().toString());
+        RunningNode running = null;
         try {
-            running.open(settings);
-            started = true;
+            running = open(settings, parts);
             return running;
         } catch (IllegalArgumentException e) {
             // DNS may be unavailable just after a boot, so a restart may help.
@@ -65,8 +59,8 @@ public final class RunningNode implements AutoCloseable {
         } catch (IOException e) {
             throw ExitCode.FAILED.because(Advice.message(e), e);
         } finally {
-            if (!started) {
-                running.close();
+            if (running == null) {
+                parts.close();
             }
         }
     }
@@ -105,7 +99,7 @@ public final class RunningNode implements AutoCloseable {
         }
     }
 
-    private void open(NodeSettings settings) throws IOException, CommandFailure {
+    private static RunningNode open(NodeSettings settings, Closer parts) throws IOException, CommandFailure {
         ClusterSecrets secrets = secrets(settings.secrets());
         for (Path directory : new Path[] {settings.socket().getParent(), settings.files(), settings.raft()}) {
             if (directory != null && !Files.exists(directory)) {
@@ -132,8 +126,6 @@ public final class RunningNode implements AutoCloseable {
         }
         FileReplicationNode node = parts.add(builder.build());
         node.start();
-        raftProblem = node.group()::raftProblem;
-        refusal = node::refused;
         parts.add(ControlServer.listen(settings.socket(), node.group(), settings.groupName(), settings.files()));
         S3Settings s3 = settings.s3();
         if (s3 != null) {
@@ -154,30 +146,29 @@ public final class RunningNode implements AutoCloseable {
                             s3.address().getHostString(), endpoint.address().getPort()));
         }
         InetSocketAddress address = settings.http();
-        if (address != null) {
-            http = parts.add(HttpEndpoint.open(node, settings.groupName(), address))
-                    .address();
-        }
+        InetSocketAddress http = address == null
+                ? null
+                : parts.add(HttpEndpoint.open(node, settings.groupName(), address))
+                        .address();
         LOG.info(
                 "{}: answers commands at {}, HTTP {}",
                 node,
                 settings.socket(),
                 http == null ? "off" : "at " + NetUtil.toSocketAddressString(http));
+        return new RunningNode(node, http, parts);
     }
 
     /** The reason why this node cannot work again without a restart; empty if it works or may recover. */
     public Optional<String> needsRestart() {
-        return raftProblem.get().filter(RaftHealth.Problem::needsRestart).map(RaftHealth.Problem::sentence);
+        return node.group()
+                .raftProblem()
+                .filter(RaftHealth.Problem::needsRestart)
+                .map(RaftHealth.Problem::sentence);
     }
 
     /** The reason why this node stays out of its group even after a restart; empty if it takes part. */
     public Optional<FileReplicationNode.Refusal> refusal() {
-        return refusal.get();
-    }
-
-    /** The address of the HTTP endpoint, or null. */
-    public @Nullable InetSocketAddress http() {
-        return http;
+        return node.refused();
     }
 
     /** Closes everything in the reverse order of the start. Idempotent. */

@@ -134,7 +134,7 @@ final class Following {
                 return;
             }
             if (deadline.isOver()) {
-                throw new MemberChangeException(Kind.TIMED_OUT, server + " must keep running. " + reason, null);
+                throw new MemberChangeException(Kind.TIMED_OUT, server + " must keep running. " + reason);
             }
             time.sleep(INTERVAL.dividedBy(3));
         }

@@ -304,21 +304,18 @@ public final class MemberChange {
                         joining.getId() + " is already a member, at " + known.getAddress() + " and "
                                 + known.getDataStreamAddress()
                                 + ". If the member has lost its log, add it under a new id. If it has moved, give every node its new"
-                                + " address (node.peers)",
-                        null);
+                                + " address (node.peers)");
             }
             if (known != null && now.listeners().contains(known) != RaftIds.isListener(joining)) {
                 throw new MemberChangeException(
                         Kind.INVALID,
                         joining.getId() + " is already a " + (RaftIds.isListener(joining) ? "voter" : "listener")
-                                + ". To change its role, remove it, and start it with the other role (node.role)",
-                        null);
+                                + ". To change its role, remove it, and start it with the other role (node.role)");
             }
             if (wanted.apply(now).voters().isEmpty()) {
                 throw new MemberChangeException(
                         Kind.INVALID,
-                        "The listener " + name + " has the address of the last voter: give it another one",
-                        null);
+                        "The listener " + name + " has the address of the last voter: give it another one");
             }
             return new Attempt(name + " was not made a member", deadline).change(wanted);
         }
@@ -335,8 +332,7 @@ public final class MemberChange {
         Deadline deadline = new Deadline(time, timeout);
         try (group) {
             if (members().without(member).voters().isEmpty()) {
-                throw new MemberChangeException(
-                        Kind.INVALID, member + " is the last voter: add another member first", null);
+                throw new MemberChangeException(Kind.INVALID, member + " is the last voter: add another member first");
             }
             rejectIfFollowing(followed -> followed.find(member) != null, member);
             return new Attempt(member + " was not removed", deadline).change(members -> members.without(member));
@@ -355,8 +351,7 @@ public final class MemberChange {
             throw new MemberChangeException(
                     Kind.INVALID,
                     "The files follow the members of the application's group, and would undo this change of " + member
-                            + ". Nothing was changed. Make the change in that group (setConfiguration)",
-                    null);
+                            + ". Nothing was changed. Make the change in that group (setConfiguration)");
         }
     }
 
@@ -364,7 +359,7 @@ public final class MemberChange {
         Members members = group.members();
         if (members.voters().isEmpty()) {
             throw new MemberChangeException(
-                    Kind.NOT_READY, "This node is in no group yet: ask a member. Nothing was changed", null);
+                    Kind.NOT_READY, "This node is in no group yet: ask a member. Nothing was changed");
         }
         return members;
     }

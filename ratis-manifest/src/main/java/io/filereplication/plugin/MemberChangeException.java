@@ -22,6 +22,10 @@ public final class MemberChangeException extends IOException {
         UNKNOWN
     }
 
+    MemberChangeException(Kind kind, String message) {
+        this(kind, message, null);
+    }
+
     MemberChangeException(Kind kind, String message, @Nullable Throwable cause) {
         super(message, cause);
         this.kind = Objects.requireNonNull(kind, "kind");

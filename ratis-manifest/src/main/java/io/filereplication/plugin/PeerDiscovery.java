@@ -35,14 +35,7 @@ import org.apache.ratis.util.ProtoUtils;
  *       server into that group.
  * </ul>
  */
-final class PeerDiscovery implements ServerInterceptor {
-    private final GroupTable groups;
-    private final AddressBook addresses;
-
-    PeerDiscovery(GroupTable groups, AddressBook addresses) {
-        this.groups = groups;
-        this.addresses = addresses;
-    }
+record PeerDiscovery(GroupTable groups, AddressBook addresses) implements ServerInterceptor {
 
     /** Requests the data stream address of {@code peer} at its Raft address. Blocks. */
     static String requestAddress(SharedParts node, RaftPeer peer) throws IOException {

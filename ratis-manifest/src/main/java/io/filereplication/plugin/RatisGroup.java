@@ -188,8 +188,7 @@ final class RatisGroup implements MemberChange.Group {
             throw new MemberChangeException(
                     Kind.INVALID,
                     "The node at " + joining.getAddress() + " is " + self + ", not " + joining.getId()
-                            + ": correct the id or the address",
-                    null);
+                            + ": correct the id or the address");
         }
         if (Members.of(info).voters().equals(List.of(joining))) {
             throw rejected(

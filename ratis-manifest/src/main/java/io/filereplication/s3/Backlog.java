@@ -21,7 +21,7 @@ final class Backlog {
 
     private final InstantSource clock;
     /** Oldest first. */
-    private final Map<CompletableFuture<?>, Instant> running = new LinkedHashMap<>();
+    private final Map<Object, Instant> running = new LinkedHashMap<>();
 
     Backlog(InstantSource clock) {
         this.clock = clock;
@@ -29,14 +29,15 @@ final class Backlog {
 
     /** Times a put whose body has arrived. */
     void add(CompletableFuture<?> put) {
+        Object key = new Object();
         synchronized (this) {
-            running.put(put, clock.instant());
+            running.put(key, clock.instant());
         }
-        var unused = put.whenComplete((reply, failure) -> remove(put));
+        var unused = put.whenComplete((reply, failure) -> remove(key));
     }
 
-    private synchronized void remove(CompletableFuture<?> put) {
-        running.remove(put);
+    private synchronized void remove(Object key) {
+        running.remove(key);
     }
 
     synchronized void requireCapacity() throws S3Exception {

@@ -20,19 +20,11 @@ import java.util.function.LongConsumer;
  * Hashes files. For a file that was modified within the last clock tick, first waits one tick, because a second modification in that tick
  * would leave the modification time unchanged.
  */
-public final class FileHasher {
+public record FileHasher(Scheduler scheduler, InstantSource clock) {
     /** Resolution of modification times. Two changes within this time may get the same timestamp. */
     private static final Duration CLOCK_TICK = Duration.ofMillis(20);
 
     private static final int READ_BYTES = 256 << 10;
-
-    private final Scheduler scheduler;
-    private final InstantSource clock;
-
-    public FileHasher(Scheduler scheduler, InstantSource clock) {
-        this.scheduler = scheduler;
-        this.clock = clock;
-    }
 
     /** Receives the number of bytes of each read. Throws to end the hashing. */
     @FunctionalInterface

@@ -16,18 +16,10 @@ import org.jspecify.annotations.Nullable;
  * not collected while it is open.
  *
  * <p>Thread-safe.
+ *
+ * @param onUndeleted gets the failure if an empty file cannot be deleted when it is closed
  */
-public final class PartialFiles {
-    private final Disk disk;
-    private final Writeback writeback;
-    private final Consumer<StorageException> onUndeleted;
-
-    /** {@code onUndeleted} gets the failure if an empty file cannot be deleted when it is closed. */
-    public PartialFiles(Disk disk, Writeback writeback, Consumer<StorageException> onUndeleted) {
-        this.disk = disk;
-        this.writeback = writeback;
-        this.onUndeleted = onUndeleted;
-    }
+public record PartialFiles(Disk disk, Writeback writeback, Consumer<StorageException> onUndeleted) {
 
     /** The number of bytes that earlier attempts have not received. */
     public long missingBytes(FileEntry entry, String name) throws StorageException {

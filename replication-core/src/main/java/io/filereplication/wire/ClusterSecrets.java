@@ -126,12 +126,10 @@ public final class ClusterSecrets {
     }
 
     private static @Nullable ClusterSecret find(String keyId, List<ClusterSecret> secrets) {
-        for (ClusterSecret secret : secrets) {
-            if (secret.keyId().equals(keyId)) {
-                return secret;
-            }
-        }
-        return null;
+        return secrets.stream()
+                .filter(secret -> secret.keyId().equals(keyId))
+                .findFirst()
+                .orElse(null);
     }
 
     /** Returns true if sessions that began with {@code secret} may continue. */

@@ -1,6 +1,6 @@
 package io.filereplication.wire;
 
-import java.util.Arrays;
+import java.util.BitSet;
 
 /**
  * A sliding window that detects replayed request counters in a session. Remembers the last {@value #WIDTH} counters up
@@ -13,7 +13,7 @@ public final class ReplayWindow {
     /** Number of counters that are remembered, counted back from the highest. */
     public static final int WIDTH = 4_096;
 
-    private final long[] seen = new long[WIDTH / Long.SIZE];
+    private final BitSet seen = new BitSet(WIDTH);
     private long highest;
 
     /** Marks {@code counter} as used and returns true. Returns false if it was used before, is too old, or is not positive. */
@@ -24,30 +24,22 @@ public final class ReplayWindow {
         if (counter > highest) {
             forget(counter);
             highest = counter;
-        } else if ((seen[word(counter)] & bit(counter)) != 0) {
+        } else if (seen.get(place(counter))) {
             return false;
         }
-        seen[word(counter)] |= bit(counter);
+        seen.set(place(counter));
         return true;
     }
 
     /** Clears the bits of the counters between the highest and {@code next}. Older counters used the same bits. */
     private void forget(long next) {
-        if (next - highest >= WIDTH) {
-            Arrays.fill(seen, 0);
-            return;
-        }
         // Counts down the distance, because a loop up to the counter Long.MAX_VALUE would never end.
-        for (long ahead = next - highest; ahead > 0; ahead--) {
-            seen[word(highest + ahead)] &= ~bit(highest + ahead);
+        for (long ahead = Math.min(WIDTH, next - highest); ahead > 0; ahead--) {
+            seen.clear(place(highest + ahead));
         }
     }
 
-    private static int word(long counter) {
-        return (int) (counter % WIDTH) / Long.SIZE;
-    }
-
-    private static long bit(long counter) {
-        return 1L << (counter % Long.SIZE);
+    private static int place(long counter) {
+        return (int) (counter % WIDTH);
     }
 }

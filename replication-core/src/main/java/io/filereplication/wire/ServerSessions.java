@@ -311,13 +311,7 @@ public final class ServerSessions {
                 || (now - session.unprovenSinceNanos > UNPROVEN_NANOS && !proven.containsKey(session.id));
     }
 
-    /** Number of proven sessions. The session of a removed member counts until its next request. */
-    public synchronized int proven() {
-        expire();
-        return proven.size();
-    }
-
-    /** Number of proven sessions of each member. */
+    /** Number of proven sessions of each member. The session of a removed member counts until its next request. */
     public synchronized Map<NodeId, Integer> provenByNode() {
         expire();
         Map<NodeId, Integer> counts = new HashMap<>();

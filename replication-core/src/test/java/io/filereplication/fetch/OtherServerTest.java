@@ -15,6 +15,7 @@ import io.filereplication.wire.OtherBuild;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.Protocol;
 import io.filereplication.wire.ProvenRequest;
+import io.filereplication.wire.ProvenSessions;
 import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.ResponseSealer;
 import io.filereplication.wire.ServerSessions;
@@ -60,7 +61,7 @@ class OtherServerTest extends AttackFixture {
 
         sent[0] = right;
         assertThat(fetch(item(wanted, right, 0))).isEqualTo(new FetchOutcome.Received(100));
-        assertThat(sessions.proven()).isEqualTo(1);
+        assertThat(ProvenSessions.of(sessions)).isEqualTo(1);
         assertThat(sessions.unproven()).isZero();
         connect();
         assertAllIsAsInWhenSessionsHaveEnded(state);
@@ -77,7 +78,7 @@ class OtherServerTest extends AttackFixture {
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.UNSUPPORTED_VERSION, 0);
         said[0] = RefusalCode.BUSY;
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.BUSY, 0);
-        assertThat(sessions.proven()).isEqualTo(1);
+        assertThat(ProvenSessions.of(sessions)).isEqualTo(1);
         assertThat(fetcher.rejections().values()).containsOnly(0L);
         connect();
         assertAllIsAsInWhenSessionsHaveEnded(state);

@@ -27,7 +27,7 @@ class HandshakeTest {
     void aSessionIsProvenByItsFirstRequest() throws WireException {
         ClientSession session = wired.connect();
         assertThat(wired.server.unproven()).isEqualTo(1);
-        assertThat(wired.server.proven()).isZero();
+        assertThat(ProvenSessions.of(wired.server)).isZero();
 
         ProvenRequest request = wired.server.open(Wired.request(session));
 
@@ -35,7 +35,7 @@ class HandshakeTest {
         assertThat(request.hasSessionsVersion()).isTrue();
         assertThat(request.items()).containsExactly(Wired.wanted("a/b", 10));
         assertThat(wired.server.unproven()).isZero();
-        assertThat(wired.server.proven()).isEqualTo(1);
+        assertThat(ProvenSessions.of(wired.server)).isEqualTo(1);
     }
 
     static Stream<Credentials> strangers() {
@@ -71,12 +71,13 @@ class HandshakeTest {
     /** Checks that the server refuses the changed hello, and accepts an honest hello before and after it. */
     private void assertHelloRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(Wired.request(wired.connect()));
-        int proven = wired.server.proven();
+        int proven = ProvenSessions.of(wired.server);
         int unproven = wired.server.unproven();
         ByteBuffer attacked =
                 ByteBuffer.wrap(attack.apply(Wired.copy(wired.hello().hello())));
         assertThatThrownBy(() -> wired.server.handleHello(attacked)).is(Wired.ofKind(reason));
-        assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(proven, unproven);
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
+                .containsExactly(proven, unproven);
         wired.server.open(Wired.request(wired.connect()));
     }
 
@@ -270,7 +271,8 @@ class HandshakeTest {
 
         assertThatThrownBy(() -> wired.server.open(ByteBuffer.wrap(ofFirst))).is(Wired.ofKind(Kind.FORGED));
         wired.server.open(ByteBuffer.wrap(ofSecond));
-        assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 1);
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
+                .containsExactly(1, 1);
     }
 
     /** A request of an unknown version is recognized as such and not misread. */

@@ -41,12 +41,12 @@ class RequestAdversaryTest {
 
     private void assertRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(ByteBuffer.wrap(fresh()));
-        int proven = wired.server.proven();
+        int proven = ProvenSessions.of(wired.server);
         int unproven = wired.server.unproven();
         ByteBuffer attacked = ByteBuffer.wrap(attack.apply(fresh()));
         assertThatThrownBy(() -> wired.server.open(attacked)).is(Wired.ofKind(reason));
         wired.server.open(ByteBuffer.wrap(fresh()));
-        assertThat(wired.server.proven()).isEqualTo(proven);
+        assertThat(ProvenSessions.of(wired.server)).isEqualTo(proven);
         assertThat(wired.server.unproven()).isEqualTo(unproven);
     }
 
@@ -259,7 +259,7 @@ class RequestAdversaryTest {
             ServerSessions.kindOf(message);
         }
         wired.server.open(ByteBuffer.wrap(fresh()));
-        assertThat(wired.server.proven()).isEqualTo(1);
+        assertThat(ProvenSessions.of(wired.server)).isEqualTo(1);
         assertThat(wired.server.unproven()).isEqualTo(unproven);
     }
 

@@ -39,7 +39,7 @@ class ServerSessionsTest {
             }
         }
         assertThat(wired.server.unproven()).isEqualTo(ServerSessions.MAX_UNPROVEN);
-        assertThat(wired.server.proven()).isEqualTo(1);
+        assertThat(ProvenSessions.of(wired.server)).isEqualTo(1);
         wired.server.open(Wired.request(proven));
     }
 
@@ -80,7 +80,7 @@ class ServerSessionsTest {
         }
         assertThat(wired.server.unproven()).isEqualTo(ServerSessions.MAX_UNPROVEN_PER_NODE);
         wired.server.open(Wired.request(handshake.complete(answer)));
-        assertThat(wired.server.proven()).isEqualTo(1);
+        assertThat(ProvenSessions.of(wired.server)).isEqualTo(1);
     }
 
     /** Each recorded hello works once, so sixteen of them block new sessions for a few seconds at most. */
@@ -127,7 +127,7 @@ class ServerSessionsTest {
             wired.server.open(Wired.request(sessions.get(i)));
             wired.server.open(Wired.request(sessions.get(0)));
         }
-        assertThat(wired.server.proven()).isEqualTo(ServerSessions.MAX_PROVEN_PER_NODE);
+        assertThat(ProvenSessions.of(wired.server)).isEqualTo(ServerSessions.MAX_PROVEN_PER_NODE);
         assertThatThrownBy(() -> wired.server.open(Wired.request(sessions.get(1))))
                 .is(Wired.ofKind(Kind.FORGED));
         wired.server.open(Wired.request(sessions.get(0)));
@@ -143,10 +143,12 @@ class ServerSessionsTest {
                 handshake.complete(wired.server.handleHello(handshake.hello()).response());
         wired.server.open(Wired.request(strangers));
         assertThat(wired.server.open(Wired.request(strangers)).client()).isEqualTo(NodeId.of("stranger"));
-        assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 1);
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
+                .containsExactly(1, 1);
 
         wired.pass(31);
-        assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 0);
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
+                .containsExactly(1, 0);
         assertThatThrownBy(() -> wired.server.open(Wired.request(strangers))).is(Wired.ofKind(Kind.FORGED));
         wired.server.open(Wired.request(members));
     }
@@ -173,16 +175,19 @@ class ServerSessionsTest {
         wired.pass(600);
         wired.members.clear();
         wired.server.open(Wired.request(session));
-        assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(1, 0);
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
+                .containsExactly(1, 0);
 
         wired.members.add(Wired.SERVER);
         wired.server.open(Wired.request(session));
-        assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(0, 1);
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
+                .containsExactly(0, 1);
         wired.pass(20);
         wired.server.open(Wired.request(session));
         wired.pass(11);
         assertThatThrownBy(() -> wired.server.open(Wired.request(session))).is(Wired.ofKind(Kind.FORGED));
-        assertThat(List.of(wired.server.proven(), wired.server.unproven())).containsExactly(0, 0);
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
+                .containsExactly(0, 0);
     }
 
     /** The session of a removed member replaces no unproven session. */
@@ -195,7 +200,7 @@ class ServerSessionsTest {
         }
         wired.members.remove(Wired.CLIENT);
         wired.server.open(Wired.request(session));
-        assertThat(List.of(wired.server.proven(), wired.server.unproven()))
+        assertThat(List.of(ProvenSessions.of(wired.server), wired.server.unproven()))
                 .containsExactly(0, ServerSessions.MAX_UNPROVEN_PER_NODE);
         assertThatThrownBy(() -> wired.server.open(Wired.request(session))).is(Wired.ofKind(Kind.FORGED));
     }
@@ -207,7 +212,7 @@ class ServerSessionsTest {
         wired.server = wired.newServer();
 
         assertThatThrownBy(() -> wired.server.open(Wired.request(session))).is(Wired.ofKind(Kind.FORGED));
-        assertThat(wired.server.proven()).isZero();
+        assertThat(ProvenSessions.of(wired.server)).isZero();
     }
 
     @Test
@@ -220,7 +225,7 @@ class ServerSessionsTest {
         wired.server.open(Wired.request(proven));
         wired.pass(3_600);
         assertThatThrownBy(() -> wired.server.open(Wired.request(proven))).is(Wired.ofKind(Kind.FORGED));
-        assertThat(wired.server.unproven() + wired.server.proven()).isZero();
+        assertThat(wired.server.unproven() + ProvenSessions.of(wired.server)).isZero();
     }
 
     /** Secrets rotate without downtime. The removal of a secret ends its sessions. */
@@ -245,7 +250,7 @@ class ServerSessionsTest {
         assertThatThrownBy(() -> server.open(Wired.request(ofOld))).is(Wired.ofKind(Kind.FORGED));
         assertThatThrownBy(() -> open(server, old)).is(Wired.ofKind(Kind.FORGED));
         server.open(Wired.request(ofNew));
-        assertThat(server.proven()).isEqualTo(1);
+        assertThat(ProvenSessions.of(server)).isEqualTo(1);
     }
 
     private ClientSession open(ServerSessions server, String secret) throws Exception {

@@ -48,7 +48,7 @@ public final class WireFuzz {
         } catch (WireException e) {
             assertThat(wired.server.unproven()).isZero();
         }
-        assertThat(wired.server.proven()).isZero();
+        assertThat(ProvenSessions.of(wired.server)).isZero();
     }
 
     /** An answer without a valid tag opens no session. */
@@ -77,7 +77,7 @@ public final class WireFuzz {
                 wired.server.open(ByteBuffer.wrap(message));
                 throw new AssertionError("A request that nobody tagged was opened");
             } catch (WireException expected) {
-                assertThat(wired.server.proven()).isZero();
+                assertThat(ProvenSessions.of(wired.server)).isZero();
             }
             ServerSessions.kindOf(ByteBuffer.wrap(message));
         }

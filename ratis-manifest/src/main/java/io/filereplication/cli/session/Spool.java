@@ -86,7 +86,7 @@ public final class Spool<T> implements AutoCloseable {
 
     /** Returns a spool that keeps the order in which its items were added. */
     public static <T> Spool<T> inOrder(Codec<T, ?> codec) {
-        return sorted(codec, (one, other) -> 0);
+        return sorted(codec, Comparator.comparingInt(item -> 0));
     }
 
     /** Returns a spool that sorts its items. Equal items keep their order. */

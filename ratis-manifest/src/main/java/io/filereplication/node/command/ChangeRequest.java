@@ -123,14 +123,12 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
             }
         }
         for (FilePath path : deletes) {
-            conversation.finding(
-                    ByteString.copyFrom(path.toUtf8()),
-                    (there.contains(path) ? PathOutcome.REMOVED : PathOutcome.ABSENT).wireName());
+            conversation.finding(path, (there.contains(path) ? PathOutcome.REMOVED : PathOutcome.ABSENT).wireName());
         }
         Set<FilePath> found = restored.stream().map(file -> file.entry().path()).collect(Collectors.toSet());
         for (FilePath path : restores) {
             if (!found.contains(path)) {
-                conversation.finding(ByteString.copyFrom(path.toUtf8()), PathOutcome.NOT_KEPT.wireName());
+                conversation.finding(path, PathOutcome.NOT_KEPT.wireName());
             }
         }
         for (ByteString path : damaged) {

@@ -186,6 +186,11 @@ final class Conversation {
                 .build());
     }
 
+    void finding(FilePath path, String outcome) throws IOException {
+        finding(ByteString.copyFrom(path.toUtf8()), outcome);
+    }
+
+    /** For a name that may be no valid path. */
     void finding(ByteString path, String outcome) throws IOException {
         reply(ReplyProto.newBuilder()
                 .setFinding(FindingProto.newBuilder().setPath(path).setOutcome(outcome))

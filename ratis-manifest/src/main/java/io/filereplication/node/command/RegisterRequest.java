@@ -46,7 +46,7 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
         });
         for (Map.Entry<FilePath, Throwable> failure : new TreeMap<>(result.failures()).entrySet()) {
             conversation.finding(
-                    ByteString.copyFrom(failure.getKey().toUtf8()),
+                    failure.getKey(),
                     String.valueOf(Failures.of(failure.getValue()).getMessage()));
         }
         for (Unregistrable other : others) {

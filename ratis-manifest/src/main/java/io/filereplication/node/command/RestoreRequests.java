@@ -60,7 +60,7 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
             conversation.pause();
         }
         for (FileEntry entry : removals.pending()) {
-            conversation.finding(ByteString.copyFrom(entry.path().toUtf8()), "outdated");
+            conversation.finding(entry.path(), "outdated");
         }
     }
 

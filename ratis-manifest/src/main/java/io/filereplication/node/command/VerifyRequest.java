@@ -146,7 +146,7 @@ final class VerifyRequest {
     }
 
     private void repair(FileEntry entry, String outcome) throws IOException {
-        conversation.finding(utf8(entry.path()), outcome);
+        conversation.finding(entry.path(), outcome);
         if (repairs.size() < MAX_REPAIRS) {
             repairs.add(entry);
         } else {
@@ -163,7 +163,7 @@ final class VerifyRequest {
             }
         });
         for (FilePath path : named) {
-            conversation.finding(utf8(path), "unregistered");
+            conversation.finding(path, "unregistered");
         }
         List<Unregistrable> passed = new ArrayList<>();
         group.unregistrable(request.getPrefix(), object -> {
@@ -195,7 +195,7 @@ final class VerifyRequest {
             conversation.pause();
         }
         for (FileEntry entry : repairs) {
-            conversation.finding(utf8(entry.path()), "not repaired yet");
+            conversation.finding(entry.path(), "not repaired yet");
         }
     }
 
@@ -217,9 +217,5 @@ final class VerifyRequest {
         totals.put("remaining", remaining);
         totals.put("unregistered", unregistered);
         return Conversation.done(remaining == 0 ? ExitCode.OK : ExitCode.NOT_WELL, totals);
-    }
-
-    private static ByteString utf8(FilePath path) {
-        return ByteString.copyFrom(path.toUtf8());
     }
 }
