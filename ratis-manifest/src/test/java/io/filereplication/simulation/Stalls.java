@@ -198,7 +198,7 @@ final class Stalls {
                         life.manifest().appliedIndex(),
                         puller.caughtUpIndex(),
                         puller.stats(),
-                        life.calls().files().underWay() > 0,
+                        life.files().isPutting(),
                         Duration.ZERO));
                 puller.followsLog(health.isFit());
                 kernel.pause(SECOND);
