@@ -19,6 +19,7 @@ public final class Benchmarks {
             "latency",
             "views",
             "links",
+            "distance",
             "history",
             "groups",
             "s3",
@@ -68,6 +69,7 @@ public final class Benchmarks {
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "views" -> new ViewsBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();
+            case "distance" -> new DistanceBenchmark(workspace, report, quick).run();
             case "history" -> new RestingCostBenchmark(workspace, report, quick).history();
             case "groups" -> new RestingCostBenchmark(workspace, report, quick).groups();
             case "s3" -> new S3Benchmark(workspace, report, S3Settings.fromProperties(quick)).run();

@@ -139,6 +139,12 @@ final class ChildNode {
         return Long.parseLong(process.send("fetched"));
     }
 
+    /** The bytes of files that the node has sent to {@code receiver} since its start. */
+    long sentBytes(ChildNode receiver) throws IOException {
+        return Long.parseLong(
+                process.send("sent " + NodeMain.peer(receiver.peer).getId()));
+    }
+
     /** Deletes all registered files below {@code prefix}. */
     void delete(String prefix) throws IOException {
         done("delete " + prefix);

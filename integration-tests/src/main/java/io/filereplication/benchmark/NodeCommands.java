@@ -7,9 +7,11 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.FileVersion;
 import io.filereplication.FollowedViews;
+import io.filereplication.NodeId;
 import io.filereplication.manifest.Change;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.serve.PeerServeStats;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
@@ -48,6 +50,7 @@ import org.jspecify.annotations.Nullable;
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
  *   move PREFIX TARGET     "ok" after one change has moved all files below PREFIX below TARGET
  *   fetched                bytes of files that this node has received
+ *   sent ID                bytes of files that this node has sent to that member
  *   published COUNT        waits until COUNT files were published on this node since the last call: time of the last one
  *   forget                 resets the count of published files
  *   pause, resume          pauses or resumes pulling: time
@@ -96,6 +99,10 @@ final class NodeCommands {
             case "delete" -> delete(arguments.get(0));
             case "move" -> move(arguments.get(0), arguments.get(1));
             case "fetched" -> Long.toString(node.group().pullStats().get(PullNumber.PULLED_BYTES));
+            case "sent" -> {
+                PeerServeStats sent = node.group().serveStats().peers().get(NodeId.of(arguments.get(0)));
+                yield Long.toString(sent == null ? 0 : sent.bytes());
+            }
             case "published" -> Long.toString(published.awaitNanos(Integer.parseInt(arguments.get(0))));
             case "forget" -> {
                 published.forget();

@@ -26,6 +26,9 @@ final class NodeMain {
     /** If this environment variable is set, the node uses TLS from the secret. */
     static final String TLS = "BENCHMARK_TLS";
 
+    /** This environment variable has the node's site. Release 0.4.0 ignores the setting. */
+    static final String SITE = "BENCHMARK_SITE";
+
     private static final String LOOPBACK = "127.0.0.1";
 
     private NodeMain() {}
@@ -40,6 +43,7 @@ final class NodeMain {
         }
         RaftPeer self = peer(args[2]);
         RaftProperties properties = properties();
+        properties.set(FileReplicationConfigKeys.SITE_KEY, System.getenv().getOrDefault(SITE, ""));
         FileReplicationNode.Builder builder = FileReplicationNode.newBuilder();
         if (self.getAddress().startsWith(LOOPBACK)) {
             builder.setCopies(1); // the others then pull the file, and pulling is measured

@@ -1,6 +1,5 @@
 package io.filereplication.benchmark;
 
-import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -17,7 +16,6 @@ import java.util.stream.IntStream;
 final class ViewsBenchmark {
     private static final int FILES_PER_DIRECTORY = 50;
     private static final int WATCHED_FILES = 1_000;
-    private static final String CLASS_PATH = "java.class.path";
     private static final int MAX_PUTS = 300;
 
     private final Workspace workspace;
@@ -40,22 +38,7 @@ final class ViewsBenchmark {
 
     void run() throws Exception {
         report.add(Result.once("view_files", "files", "", files));
-        run("");
-        String jar = System.getProperty("benchmark.released.jar", "");
-        if (jar.isEmpty()) {
-            return;
-        }
-        if (!Files.isRegularFile(Path.of(jar))) {
-            throw new IllegalArgumentException(
-                    "There is no jar " + jar + ": give benchmark.released.jar an absolute path");
-        }
-        // The nodes inherit this property.
-        String classPath = System.setProperty(CLASS_PATH, jar + File.pathSeparator + System.getProperty(CLASS_PATH));
-        try {
-            run("_released");
-        } finally {
-            System.setProperty(CLASS_PATH, classPath);
-        }
+        Workspace.forEachBuild(this::run);
     }
 
     private void run(String suffix) throws Exception {

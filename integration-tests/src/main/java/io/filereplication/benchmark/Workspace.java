@@ -82,6 +82,32 @@ final class Workspace implements AutoCloseable {
         return command;
     }
 
+    /** Measures rows whose names end with {@code suffix}. */
+    @FunctionalInterface
+    interface Rows {
+        void run(String suffix) throws Exception;
+    }
+
+    /** Measures the rows with nodes of this build, and then with those of {@code -Dbenchmark.released.jar} if it is set. */
+    static void forEachBuild(Rows rows) throws Exception {
+        rows.run("");
+        String jar = System.getProperty("benchmark.released.jar", "");
+        if (jar.isEmpty()) {
+            return;
+        }
+        if (!Files.isRegularFile(Path.of(jar))) {
+            throw new IllegalArgumentException(
+                    "There is no jar " + jar + ": give benchmark.released.jar an absolute path");
+        }
+        // The nodes inherit this property.
+        String classPath = System.setProperty("java.class.path", jar + File.pathSeparator + System.getProperty("java.class.path"));
+        try {
+            rows.run("_released");
+        } finally {
+            System.setProperty("java.class.path", classPath);
+        }
+    }
+
     /** Runs a command and returns its output. Fails if the command fails or takes too long. */
     String run(List<String> command, @Nullable Path directory, Duration timeout)
             throws IOException, InterruptedException {

@@ -84,6 +84,6 @@ final class SettingsTable {
         if (value instanceof SizeInBytes size) {
             return size.getInput();
         }
-        return value instanceof OptionalLong ? "not set" : value;
+        return value instanceof OptionalLong || value.equals("") ? "not set" : value;
     }
 }

@@ -3,6 +3,7 @@ package io.filereplication.membership;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.fetch.Chain;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.ReachReport;
 import java.util.Collection;
@@ -42,6 +43,7 @@ public final class Reachability {
     private final Map<NodeId, Peer> peers = new TreeMap<>();
 
     private boolean hasSkippedRound;
+    private Map<String, String> sites = Map.of();
 
     private static final class Port {
         int silentRounds;
@@ -199,8 +201,29 @@ public final class Reachability {
                             .size(),
                     select(Peer::isReached),
                     select(peer -> peer.raft.isBlocked()),
-                    select(peer -> peer.data.isBlocked()));
+                    select(peer -> peer.data.isBlocked()),
+                    sites);
         }
+    }
+
+    /**
+     * Orders the chain by sites if each voter has reported one. While a voter reports another order, this node waits only for voters of its own
+     * {@code site}, whose sequence is the same in every order. It never waits for a silent voter, because that one may have any order.
+     */
+    public synchronized void arrange(Chain chain, String site) {
+        Map<String, String> known = new HashMap<>(Map.of(self.value(), site));
+        peers.forEach((id, peer) -> known.put(
+                id.value(), peer.report == null ? "" : peer.report.sites().getOrDefault(id.value(), "")));
+        sites = site.isEmpty() || peers.isEmpty() ? Map.of() : known;
+        boolean isAgreed =
+                reports().stream().allMatch(other -> order(other.sites()).equals(order(sites)));
+        Set<NodeId> replying = replying();
+        Predicate<NodeId> mayRelay = id -> replying.contains(id) && (isAgreed || site.equals(known.get(id.value())));
+        chain.arrange(order(sites), sites.isEmpty() ? any -> true : mayRelay);
+    }
+
+    private static Map<String, String> order(Map<String, String> sites) {
+        return sites.containsValue("") ? Map.of() : sites;
     }
 
     /** Like {@link ReachReport#links}, but with the uncertain links. The numbers are equal when the network has been the same for a while. */

@@ -52,6 +52,14 @@ final class EffectiveValue {
         return logged(key, properties.getBoolean(key, defaultValue), defaultValue, log);
     }
 
+    static String label(RaftProperties properties, String key, Consumer<String> log) {
+        String text = Objects.requireNonNullElse(properties.getTrimmed(key), "");
+        if (!text.matches("[\\w.-]{0,64}")) {
+            throw invalid(properties, key, "a name of at most 64 ASCII letters, digits, '.', '_' and '-'", null);
+        }
+        return logged(key, text, "", log);
+    }
+
     static TimeDuration time(RaftProperties properties, String key, TimeDuration defaultValue, Consumer<String> log) {
         TimeDuration value = parsed(
                 properties,

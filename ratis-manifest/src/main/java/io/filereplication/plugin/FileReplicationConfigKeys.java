@@ -48,6 +48,19 @@ public interface FileReplicationConfigKeys {
         setBoolean(properties::setBoolean, INSECURE_NETWORK_KEY, value);
     }
 
+    /** The zone or data centre of this node. If all voters have a site, a relayed file enters each site once. The name has up to 64 ASCII letters, digits, '.', '_' and '-'. */
+    String SITE_KEY = PREFIX + ".site";
+
+    String SITE_DEFAULT = "";
+
+    static String site(RaftProperties properties, Consumer<String> log) {
+        return EffectiveValue.label(properties, SITE_KEY, log);
+    }
+
+    static void setSite(RaftProperties properties, String value) {
+        properties.set(SITE_KEY, value);
+    }
+
     /**
      * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are powers of 1,024. Any other
      * text is an {@link IllegalArgumentException}. That includes {@code 1.500MB}, because its point could separate thousands.

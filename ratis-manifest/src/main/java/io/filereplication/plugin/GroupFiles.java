@@ -10,6 +10,7 @@ import io.filereplication.client.TrashRequests;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.ReadAccess;
 import io.filereplication.fetch.AuthenticatedFetcher;
+import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Forwarder;
@@ -35,6 +36,7 @@ import io.filereplication.wire.Credentials;
 import io.filereplication.write.LocalNode;
 import java.time.InstantSource;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -45,6 +47,8 @@ final class GroupFiles {
     private static final Logger LOG = LoggerFactory.getLogger(GroupFiles.class);
     private final GroupRaft raft;
     private final PeerHealth health;
+    private final String site;
+    private final Chain chain;
     private final AuthenticatedFetcher fetcher;
     private final Puller puller;
     private final WriteQuorum quorum;
@@ -105,8 +109,12 @@ final class GroupFiles {
                 context.random()));
         PeerResolver usual = new OriginFirstResolver(self, members, health);
         PeerResolver resolver = settings.resolver().apply(usual);
+        Routes usualRoutes = Routes.of(self, members, health, fetcher, context.scheduler());
         // A program's own resolver decides alone, so no relay comes before its peers.
-        Routes routes = usual.equals(resolver) ? Routes.of(self, members, health, fetcher, context.scheduler()) : null;
+        Routes routes = usual.equals(resolver) ? usualRoutes : null;
+        site = node.settings().site();
+        chain = usualRoutes.chain();
+        chain.arrange(Map.of(), any -> site.isEmpty()); // the others may still wait for this node in the order of sites
         puller = context.own(new Puller(
                 pull,
                 manifest,
@@ -185,6 +193,7 @@ final class GroupFiles {
     void poll(Reachability voters) {
         quorum.check(voters.withoutFiles()).ifPresent(raft.health()::putFailed);
         health.olderBuilds(voters.withoutReport());
+        voters.arrange(chain, site);
     }
 
     AuthenticatedFetcher fetcher() {

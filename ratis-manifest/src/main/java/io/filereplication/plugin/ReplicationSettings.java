@@ -41,6 +41,7 @@ record ReplicationSettings(
         Limits outgoing,
         WriterSettings writer,
         int maxPuts,
+        String site,
         TrashLimits trash) {
     /** Enough for a change of one file, and twice what Ratis adds to a log entry. */
     private static final int MIN_ENTRY_LIMIT = 64 * 1024;
@@ -74,6 +75,7 @@ record ReplicationSettings(
                         Bandwidth.outPerPeer(properties, log)),
                 readWriter(properties),
                 Put.limit(properties, log),
+                FileReplicationConfigKeys.site(properties, log),
                 new TrashLimits(duration(Trash.time(properties, log)), Trash.size(properties, log)));
     }
 

@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.ReachProto;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
@@ -17,9 +18,16 @@ import org.jspecify.annotations.Nullable;
  * @param reached the voters that the member has just reached on both ports
  * @param raftBlocked the voters whose Raft port it has not reached for some seconds
  * @param dataBlocked the same for the data port
+ * @param sites the site of each voter by its id, or "" if the member does not know it. Empty if the member has no site
  */
 public record ReachReport(
-        NodeId id, boolean mayLead, int links, Set<NodeId> reached, Set<NodeId> raftBlocked, Set<NodeId> dataBlocked) {
+        NodeId id,
+        boolean mayLead,
+        int links,
+        Set<NodeId> reached,
+        Set<NodeId> raftBlocked,
+        Set<NodeId> dataBlocked,
+        Map<String, String> sites) {
     /** The request for a report. */
     public static final ByteString REQUEST =
             StatusMessages.newRequest().setReach(true).build().toByteString();
@@ -36,6 +44,7 @@ public record ReachReport(
                         .setId(id.value())
                         .setMayLead(mayLead)
                         .setLinks(links)
+                        .putAllSites(sites)
                         .addAllReached(names(reached))
                         .addAllRaftBlocked(names(raftBlocked))
                         .addAllDataBlocked(names(dataBlocked)))
@@ -56,7 +65,8 @@ public record ReachReport(
                             message.getLinks(),
                             StatusMessages.nodeIds(message.getReachedList()),
                             StatusMessages.nodeIds(message.getRaftBlockedList()),
-                            StatusMessages.nodeIds(message.getDataBlockedList()));
+                            StatusMessages.nodeIds(message.getDataBlockedList()),
+                            message.getSitesMap());
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             return null;
         }

@@ -22,6 +22,8 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** Each key has a default, a getter and a setter that match. */
 class FileReplicationConfigKeysTest {
     private static final Map<Class<?>, Object> OTHERS = Map.of(
+            String.class,
+            "eu-west-1a",
             int.class,
             77,
             double.class,

@@ -78,6 +78,20 @@ class ReplicationSettingsTest {
                 .withMessageContaining(other);
     }
 
+    @Test
+    void aSiteIsAShortName() {
+        RaftProperties properties = new RaftProperties();
+        properties.set("file.replication.site", " " + "x".repeat(64) + " ");
+        assertThat(read(properties).site()).isEqualTo("x".repeat(64));
+
+        for (String site : List.of("x".repeat(65), "west # comment", "\"west\"")) {
+            properties.set("file.replication.site", site);
+            assertThatIllegalArgumentException()
+                    .isThrownBy(() -> read(properties))
+                    .withMessageContaining("file.replication.site is '" + site + "'");
+        }
+    }
+
     @ParameterizedTest
     @CsvSource({
         "file.replication.put.limit, 0",

@@ -8,14 +8,17 @@ import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
+import java.util.function.Predicate;
 
 /**
  * The order in which a new file passes through the members, so that its origin sends it only once.
  *
- * <p>Each member relays the file while it arrives. The chain begins at the origin. The voters follow,
- * and then the listeners, each in the circular order of their ids. A member waits only for members before it, so members that agree on the
- * origin and the configuration never wait in a circle. Otherwise the relay's timeout ends the wait.
+ * <p>Each member relays the file while it arrives. The chain begins at the origin. The voters follow site by site, the origin's
+ * site first, and then the listeners, each in the circular order of their ids. A member waits only for members before it, and stops waiting when
+ * its order changes. So members that use the same order never wait in a circle.
  *
  * <pre>
  *   n3 puts a file:   n3 -> n4 -> n5 -> n1 -> n2 -> listeners
@@ -55,6 +58,8 @@ public final class Chain {
     private final PeerHealth health;
     private final Ticker ticker;
     private final PerMember<Link> links;
+    private volatile Map<String, String> sites = Map.of();
+    private Predicate<NodeId> mayRelay = any -> true;
 
     Chain(NodeId self, Membership membership, PeerHealth health, Ticker ticker) {
         this.self = self;
@@ -133,11 +138,20 @@ public final class Chain {
         return isRelayed(entry.sizeBytes()) || (link.hadBatch && queuedNanos - link.batchUntil < 0);
     }
 
+    /** Sets the site of each voter by its id, or none for the order of the ids, and the members for which this node may begin to wait. */
+    public synchronized void arrange(Map<String, String> sites, Predicate<NodeId> mayRelay) {
+        this.sites = sites;
+        this.mayRelay = mayRelay;
+    }
+
     /** The order of the members in the chain of {@code origin}. */
     Comparator<NodeId> orderFrom(NodeId origin) {
         Set<NodeId> voters = membership.voters();
+        Map<String, String> siteOf = sites;
         return Comparator.comparing((NodeId member) -> !member.equals(origin))
                 .thenComparing(member -> !voters.contains(member))
+                .thenComparing(member -> !Objects.equals(siteOf.get(member.value()), siteOf.get(origin.value())))
+                .thenComparing(member -> siteOf.getOrDefault(member.value(), ""))
                 .thenComparing(member -> member.compareTo(origin) < 0)
                 .thenComparing(Comparator.naturalOrder());
     }
@@ -152,7 +166,7 @@ public final class Chain {
         NodeId origin = entry.originNodeId();
         Comparator<NodeId> chain = orderFrom(origin);
         return membership.members().stream()
-                .filter(peer -> !peer.equals(origin) && chain.compare(peer, self) < 0)
+                .filter(peer -> !peer.equals(origin) && chain.compare(peer, self) < 0 && mayRelay.test(peer))
                 .filter(peer -> health.isWellFor(peer, entry.path()) && !isFuture(links.of(peer).slowUntil))
                 .sorted(chain.reversed())
                 .toList();

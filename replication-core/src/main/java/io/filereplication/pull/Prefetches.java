@@ -279,7 +279,7 @@ final class Prefetches {
                         && !peer.equals(upload.originNodeId());
                 boolean mayStillBegin = hasNotBegun
                         && parts.nanoTime() - begun < chain.grace(peer, begun).toNanos();
-                if (!mayStillBegin || isEnded) {
+                if (!mayStillBegin || isEnded || chain.feeds(peer, upload.originNodeId())) {
                     if (kind != FetchException.Kind.BUSY) {
                         failedRelays.add(peer);
                     }

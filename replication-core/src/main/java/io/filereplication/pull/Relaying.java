@@ -74,7 +74,7 @@ final class Relaying {
 
     /** Returns true if {@code peer} lacks the file, but is a relay that may still begin. */
     boolean awaitsBegin(NodeId peer) {
-        if (!isRelay(peer)) {
+        if (!isRelay(peer) || chain.feeds(peer, entry.originNodeId())) {
             return false;
         }
         if (lackedNanos == null) {

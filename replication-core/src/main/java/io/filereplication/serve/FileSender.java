@@ -42,6 +42,8 @@ final class FileSender {
     private static final long QUIET_NANOS = TimeUnit.MINUTES.toNanos(1);
     /** A relay gives up a request if it has received no chunk for this long. */
     private static final Duration RELAY_TIMEOUT = Duration.ofSeconds(10);
+    /** A change of the chain's order causes no event. */
+    private static final Duration ORDER_POLL = Duration.ofMillis(500);
     /** The end of a direct write causes no event. */
     private static final Duration WRITE_POLL = Duration.ofMillis(4);
 
@@ -164,14 +166,14 @@ final class FileSender {
             // The peer is ahead of this node by more than its pipelined request explains.
             return RefusalCode.FILE_NOT_HERE;
         }
-        Sha256 prefix = awaitVerified(file, wanted.offset());
+        Sha256 prefix = awaitVerified(peer, file, wanted.offset());
         if (prefix == null) {
             return RefusalCode.FILE_NOT_HERE;
         }
         response.acknowledgement(item, wanted.offset(), wanted.length(), prefix);
         for (long at = wanted.offset(); at < wanted.end(); ) {
             int length = (int) Math.min(Protocol.CHUNK_BYTES, wanted.end() - at);
-            prefix = awaitVerified(file, at + length);
+            prefix = awaitVerified(peer, file, at + length);
             if (prefix == null || !awaitWritten(file, response.frameData(length), at)) {
                 return RefusalCode.FILE_NOT_HERE;
             }
@@ -184,9 +186,11 @@ final class FileSender {
         return null;
     }
 
-    /** Returns the digest of the bytes before {@code offset}, or null if they do not arrive. */
-    private @Nullable Sha256 awaitVerified(Arrival.Reader file, long offset) throws IOException, StorageException {
-        await(file.arrival(), () -> file.isBroken() || file.verifiedBytes() >= offset, RELAY_TIMEOUT);
+    /** Returns the digest of the bytes before {@code offset}, or null if they do not arrive. A peer that is now before this node in the chain must not wait. */
+    private @Nullable Sha256 awaitVerified(NodeId peer, Arrival.Reader file, long offset)
+            throws IOException, StorageException {
+        Arrival arrival = file.arrival();
+        await(arrival, () -> file.isBroken() || file.verifiedBytes() >= offset || !arrival.isFor(peer), ORDER_POLL);
         return file.digestUpTo(offset);
     }
 

@@ -146,6 +146,16 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
+    void aWaitEndsWhenTheOrderOfTheChainChanges() throws Exception {
+        arrives(2);
+        scheduler.schedule(Duration.ofMillis(100), () -> isDownstream = false);
+        long begun = scheduler.nanoTime();
+
+        assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 2 * MIB);
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - begun)).isLessThan(Duration.ofSeconds(2));
+    }
+
+    @Test
     void aProbeOrAPeerThatIsFarAheadDoesNotWait() throws Exception {
         arrives(1);
         long begun = scheduler.nanoTime();
