@@ -58,7 +58,11 @@ final class DistanceBenchmark {
                 for (int i = 0; i < 5; i++) {
                     crossings.add(crossings(nodes, directory.resolve("file-" + i)));
                 }
-                report.add(Result.of("far_link_crossings_" + size + "_nodes" + suffix, "copies", suffix.isEmpty() ? "<= 1" : "", crossings));
+                report.add(Result.of(
+                        "far_link_crossings_" + size + "_nodes" + suffix,
+                        "copies",
+                        suffix.isEmpty() ? "<= 1" : "",
+                        crossings));
             }
             Workspace.delete(directory);
         }

@@ -100,7 +100,8 @@ final class Workspace implements AutoCloseable {
                     "There is no jar " + jar + ": give benchmark.released.jar an absolute path");
         }
         // The nodes inherit this property.
-        String classPath = System.setProperty("java.class.path", jar + File.pathSeparator + System.getProperty("java.class.path"));
+        String classPath =
+                System.setProperty("java.class.path", jar + File.pathSeparator + System.getProperty("java.class.path"));
         try {
             rows.run("_released");
         } finally {

@@ -64,15 +64,15 @@ public final class Chain {
     Chain(NodeId self, Membership membership, PeerHealth health, Ticker ticker) {
         this.self = self;
         this.membership = membership;
-        this.links = new PerMember<>(membership, () -> new Link(ticker.nanoTime()));
+        this.links = new PerMember<>(membership, Link::new);
         this.health = health;
         this.ticker = ticker;
     }
 
     /** The findings about one peer. All files share them, because they share the peer's link. */
-    private static final class Link {
+    private final class Link {
         /** When the peer last sent bytes of a relayed file. */
-        long sentNanos;
+        long sentNanos = ticker.nanoTime();
         /** How long the peer gets to begin a file, after it last sent bytes. On a slow link, a busy relay is silent for seconds. */
         final SilenceLimit grace = new SilenceLimit(GRACE, MAX_GRACE);
 
@@ -84,20 +84,14 @@ public final class Chain {
 
         long countUntil;
 
-        long slowUntil;
+        long slowUntil = sentNanos;
         /** How long the peer was last passed over; 0 if never. */
         long slowFor;
 
-        long absentUntil;
-
-        Link(long now) {
-            sentNanos = now;
-            slowUntil = now;
-            absentUntil = now;
-        }
+        long absentUntil = sentNanos;
     }
 
-    private boolean isFuture(long nanos) {
+    boolean isFuture(long nanos) {
         return nanos - ticker.nanoTime() > 0;
     }
 

@@ -60,16 +60,16 @@ public final class Races {
 
     Races(Chain chain, Membership membership, Ticker ticker) {
         this.chain = chain;
-        this.links = new PerMember<>(membership, () -> new Link(ticker.nanoTime()));
+        this.links = new PerMember<>(membership, Link::new);
         this.ticker = ticker;
     }
 
     /** The findings about one source. All files share them, because they share its link. */
-    private static final class Link {
+    private final class Link {
         /** The bytes of relayed files that the peer has sent. */
         long bytes;
         /** The time of the latest review, or at which the peer began to send without gaps; and {@link #bytes} at that time. */
-        long reviewedNanos;
+        long reviewedNanos = ticker.nanoTime();
 
         long reviewedBytes;
         /** The most bytes that the peer has sent in the interval of a review. */
@@ -77,7 +77,7 @@ public final class Races {
         /** The number of races that the peer has lost. */
         long losses;
 
-        long nextRace;
+        long nextRace = reviewedNanos;
         long racePause = FIRST_PAUSE;
         /** The number of rivals that were probed. Selects the next one. */
         int rivals;
@@ -90,19 +90,10 @@ public final class Races {
         @Nullable
         Leg racer;
 
-        Link(long now) {
-            nextRace = now;
-            reviewedNanos = now;
-        }
-
-        void reviewed(long now) {
-            reviewedNanos = now;
+        void reviewed() {
+            reviewedNanos = ticker.nanoTime();
             reviewedBytes = bytes;
         }
-    }
-
-    private boolean isFuture(long nanos) {
-        return nanos - ticker.nanoTime() > 0;
     }
 
     private void passOver(NodeId relay) {
@@ -146,7 +137,6 @@ public final class Races {
         private final long noReturnBefore;
         private final long lossesBefore;
         private final long begunNanos;
-        private final long firstReviewNanos;
 
         private long position;
         private long bytesAtReview;
@@ -172,18 +162,17 @@ public final class Races {
             this.noReturnBefore = noReturnBefore;
             this.link = links.of(source);
             this.lossesBefore = link.losses;
-            if (!isFuture(chain.sentNanos(source) + MAX_GAP)) {
-                link.reviewed(ticker.nanoTime());
+            if (!chain.isFuture(chain.sentNanos(source) + MAX_GAP)) {
+                link.reviewed();
             }
             this.bytesAtReview = link.reviewedBytes;
             this.reviewNanos = link.reviewedNanos;
             this.begunNanos = ticker.nanoTime();
-            this.firstReviewNanos = link.reviewedNanos + REVIEW_INTERVAL.toNanos();
         }
 
         /** The time until the first review. Legs that follow each other share their interval, or short ones would never be reviewed. */
         public Duration untilFirstReview() {
-            return Duration.ofNanos(Math.max(0, firstReviewNanos - ticker.nanoTime()));
+            return Duration.ofNanos(Math.max(0, reviewNanos + REVIEW_INTERVAL.toNanos() - ticker.nanoTime()));
         }
 
         /** Records verified bytes from the source. */
@@ -226,7 +215,7 @@ public final class Races {
                 long bytes = (long) ((link.bytes - bytesAtReview) / intervals);
                 bytesAtReview = link.bytes;
                 reviewNanos = ticker.nanoTime();
-                link.reviewed(ticker.nanoTime());
+                link.reviewed();
                 reviews++;
                 if (isOver()) {
                     return null;
@@ -256,7 +245,7 @@ public final class Races {
             List<NodeId> relays = chain.relays(entry);
             if (relays.isEmpty()
                     || chain.orderFrom(entry.originNodeId()).compare(relays.get(0), source) <= 0
-                    || isFuture(noReturnBefore)
+                    || chain.isFuture(noReturnBefore)
                     || entry.sizeBytes() - position < MIN_RETURN_BYTES) {
                 return null;
             }
@@ -274,7 +263,7 @@ public final class Races {
                     || source.equals(origin)
                     || chain.feeds(source, origin)
                     || isRacing
-                    || isFuture(link.nextRace)) {
+                    || chain.isFuture(link.nextRace)) {
                 return null;
             }
             Comparator<NodeId> order = chain.orderFrom(origin);

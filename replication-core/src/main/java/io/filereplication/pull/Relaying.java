@@ -3,15 +3,14 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.fetch.Chain;
-import io.filereplication.fetch.PeerProbe;
 import io.filereplication.fetch.Races;
 import io.filereplication.fetch.Routes;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -23,9 +22,7 @@ import org.jspecify.annotations.Nullable;
 final class Relaying {
     private static final Backoff POLL = new Backoff(Duration.ofMillis(2), Duration.ofMillis(50));
 
-    private final Chain chain;
-    private final Races races;
-    private final PeerProbe probes;
+    private final Routes routes;
     private final Scheduler scheduler;
     private final Owner owner;
     private final FileEntry entry;
@@ -42,9 +39,7 @@ final class Relaying {
 
     /** {@code candidates} are the peers to try after the relays. */
     Relaying(Routes routes, Scheduler scheduler, Owner owner, FileEntry entry, List<NodeId> candidates) {
-        this.chain = routes.chain();
-        this.races = routes.races();
-        this.probes = routes.probes();
+        this.routes = routes;
         this.scheduler = scheduler;
         this.owner = owner;
         this.entry = entry;
@@ -53,12 +48,10 @@ final class Relaying {
 
     /** The peers to try now, in order. */
     List<NodeId> peers() {
-        relays = chain.relays(entry).stream()
+        relays = routes.chain().relays(entry).stream()
                 .filter(relay -> !passedOver.contains(relay))
                 .toList();
-        Set<NodeId> peers = new LinkedHashSet<>(relays);
-        peers.addAll(candidates);
-        return List.copyOf(peers);
+        return Stream.concat(relays.stream(), candidates.stream()).distinct().toList();
     }
 
     /** Leaves {@code behind} out of the chain of this attempt, and returns the new {@link #peers}. */
@@ -74,15 +67,16 @@ final class Relaying {
 
     /** Returns true if {@code peer} lacks the file, but is a relay that may still begin. */
     boolean awaitsBegin(NodeId peer) {
-        if (!isRelay(peer) || chain.feeds(peer, entry.originNodeId())) {
+        if (!isRelay(peer) || routes.chain().feeds(peer, entry.originNodeId())) {
             return false;
         }
         if (lackedNanos == null) {
             lackedNanos = scheduler.nanoTime();
         }
-        if (scheduler.nanoTime() - lackedNanos >= chain.grace(peer, lackedNanos).toNanos()) {
+        if (scheduler.nanoTime() - lackedNanos
+                >= routes.chain().grace(peer, lackedNanos).toNanos()) {
             if (peer.equals(relays.get(0))) {
-                chain.didNotBegin(peer);
+                routes.chain().didNotBegin(peer);
             }
             return false;
         }
@@ -97,7 +91,7 @@ final class Relaying {
 
     /** Begins to review a fetch from {@code source} that ends with the file {@code last}. Close the result when the fetch has ended. */
     Review review(NodeId source, long position, FileEntry last) {
-        return new Review(races.begin(entry, last, source, position, legs));
+        return new Review(routes.races().begin(entry, last, source, position, legs));
     }
 
     /** Records that the attempt takes part in the fetch of {@code review}. */
@@ -136,8 +130,8 @@ final class Relaying {
             while (probe != null) {
                 boolean wasSent = false;
                 try {
-                    wasSent = probes.sends(
-                            probe.peer(), probe.entry(), probe.offset(), probe.length(), leg::isProbeDecided);
+                    wasSent = routes.probes()
+                            .sends(probe.peer(), probe.entry(), probe.offset(), probe.length(), leg::isProbeDecided);
                 } finally {
                     probe = leg.probed(probe, wasSent);
                 }
