@@ -14,7 +14,7 @@ import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Collections;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -60,6 +60,8 @@ public final class IncrementalViews implements ViewFollowers.Source {
     private @Nullable Made newest;
     /** The files of the newest view. */
     private final Map<FilePath, Link> links = new HashMap<>();
+    /** Their entries in path order. Copying this array is the only step that grows with the view, and a list is six times slower. */
+    private FileEntry[] sorted = {};
     /** The views and spares that can be reused. */
     private final Map<Path, Tree> trees = new HashMap<>();
 
@@ -138,14 +140,15 @@ public final class IncrementalViews implements ViewFollowers.Source {
         }
         try (pending) {
             Made before = newest;
-            Map<FilePath, Boolean> differences = new HashMap<>();
-            List<FileEntry> added = new ArrayList<>();
-            List<FileEntry> files = merge(pending.inodes(changed.files()), differences, added);
-            if (before != null && differences.isEmpty() && before.view().excluded() == changed.excluded()) {
+            List<FileEntry> differing = compare(pending.inodes(changed.files()));
+            if (before != null && differing.isEmpty() && before.view().excluded() == changed.excluded()) {
                 return null;
             }
-            build(directory, differences, added);
-            View view = new View(index, files, changed.excluded());
+            build(
+                    directory,
+                    merge(differing),
+                    differing.stream().filter(this::isLinked).toList());
+            View view = new View(index, List.of(sorted), changed.excluded());
             newest = new Made(directory, view);
             if (before == null) {
                 createSpare(directory); // so that even the first change links no unchanged file
@@ -154,34 +157,45 @@ public final class IncrementalViews implements ViewFollowers.Source {
         }
     }
 
-    /** Moves {@link #changes} into {@link #links}. Returns the files of the next view, and fills the last two arguments. */
-    private List<FileEntry> merge(long[] inodes, Map<FilePath, Boolean> differences, List<FileEntry> added) {
-        List<FileEntry> before = newest == null ? List.of() : newest.view().files();
-        List<FileEntry> after = new ArrayList<>();
+    /** Moves {@link #changes} into {@link #links}. Returns the new, changed and removed files, in path order. */
+    private List<FileEntry> compare(long[] inodes) {
+        List<FileEntry> differing = new ArrayList<>();
         int wanted = 0;
-        int copied = 0;
         for (Map.Entry<FilePath, @Nullable FileEntry> change : changes.entrySet()) {
-            FileEntry file = change.getValue();
-            Link link = file == null ? null : new Link(file, inodes[wanted++]);
+            Link link = change.getValue() == null ? null : new Link(change.getValue(), inodes[wanted++]);
             Link old = link == null ? links.remove(change.getKey()) : links.put(change.getKey(), link);
             if (!Objects.equals(old, link)) {
-                differences.put(change.getKey(), old != null);
-                FileEntry either = Objects.requireNonNullElse(old, link).entry();
-                int at = Collections.binarySearch(before, either, Comparator.comparing(FileEntry::path));
-                after.addAll(before.subList(copied, at < 0 ? ~at : at));
-                copied = at < 0 ? ~at : at + 1;
-                if (file != null) {
-                    after.add(file);
-                    added.add(file);
-                }
+                differing.add(Objects.requireNonNullElse(link, old).entry());
             }
         }
         changes.clear();
-        if (differences.isEmpty()) {
-            return before;
+        return differing;
+    }
+
+    private boolean isLinked(FileEntry file) {
+        return links.containsKey(file.path());
+    }
+
+    /** Updates {@link #sorted}. Returns the differing paths, with true for those that had a file. */
+    private Map<FilePath, Boolean> merge(List<FileEntry> differing) {
+        Map<FilePath, Boolean> differences = new HashMap<>();
+        FileEntry[] after = new FileEntry[links.size()];
+        int from = 0;
+        int to = 0;
+        for (FileEntry file : differing) {
+            int at = Arrays.binarySearch(sorted, file, Comparator.comparing(FileEntry::path));
+            int unchanged = (at < 0 ? ~at : at) - from;
+            System.arraycopy(sorted, from, after, to, unchanged);
+            from += at < 0 ? unchanged : unchanged + 1;
+            to += unchanged;
+            if (isLinked(file)) {
+                after[to++] = file;
+            }
+            differences.put(file.path(), at >= 0);
         }
-        after.addAll(before.subList(copied, before.size()));
-        return after;
+        System.arraycopy(sorted, from, after, to, after.length - to);
+        sorted = after;
+        return differences;
     }
 
     private void build(Path directory, Map<FilePath, Boolean> differences, List<FileEntry> added)
@@ -259,6 +273,7 @@ public final class IncrementalViews implements ViewFollowers.Source {
         mustList.set(true);
         newest = null;
         links.clear();
+        sorted = new FileEntry[0];
         trees.clear();
     }
 }

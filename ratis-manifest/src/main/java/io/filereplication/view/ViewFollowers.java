@@ -23,6 +23,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
@@ -180,20 +181,20 @@ public final class ViewFollowers implements ManifestListener {
         private long failingSinceNanos;
         private boolean isDeleted;
 
-        /** Guards the next five fields. The apply thread takes this lock, so it is not the object that the application holds. */
+        /** Guards the next four fields. The apply thread takes this lock, so it is not the object that the application holds. */
         private final Object monitor = new Object();
         /** True from the start of a pass until the end of the rest that follows it. */
         private boolean isBusy;
         /** True if something has changed since the last pass began. */
         private boolean isDue;
-        /** The reason why the last pass made no view. */
-        private @Nullable StorageException failure;
-
-        private @Nullable Made current;
+        /** Is also read without the lock. */
+        private volatile @Nullable Made current;
         /** The number of leases of each view that has any. Only the current view gets new ones, so an unused view stays unused. */
         private final Map<Path, Integer> readers = new HashMap<>();
 
         private volatile boolean isClosed;
+        /** The reason why the last pass made no view. */
+        private volatile @Nullable StorageException failure;
 
         Follower(String prefix, PrivateViews views, Source source) {
             this.prefix = prefix;
@@ -224,12 +225,12 @@ public final class ViewFollowers implements ManifestListener {
                 isDue = false;
             }
             long begun = rests.nanoTime();
-            boolean hadView = current() != null;
+            boolean hadView = current != null;
             try {
                 pass();
             } finally {
                 // The first view links every file, which says nothing about the cost of the next one.
-                long nanos = hadView || current() == null ? rests.nanoTime() - begun : 0;
+                long nanos = hadView || current == null ? rests.nanoTime() - begun : 0;
                 rests.schedule(MIN_REST.plusNanos(REST_FACTOR * nanos), this::rested);
             }
         }
@@ -271,7 +272,7 @@ public final class ViewFollowers implements ManifestListener {
         private boolean refresh() {
             try {
                 removeUnused();
-                Made before = current();
+                Made before = current;
                 Path directory = views.next();
                 View view = source.make(directory, before == null ? null : before.view());
                 if (view != null) {
@@ -284,7 +285,7 @@ public final class ViewFollowers implements ManifestListener {
                 boolean isBehind = !retryPause.isZero() || source.isBehind();
                 retry = isBehind && timer != null ? timer.schedule(Duration.ZERO, this::wake) : null;
                 retryPause = Duration.ZERO;
-                setFailure(null);
+                failure = null;
                 return view != null;
             } catch (StorageException e) {
                 failed(e);
@@ -299,7 +300,7 @@ public final class ViewFollowers implements ManifestListener {
                 source.close();
                 removeUnused(); // frees the space at once if the disk is full
             }
-            setFailure(why);
+            failure = why;
             long now = timer == null ? 0 : timer.nanoTime();
             failingSinceNanos = retryPause.isZero() ? now : failingSinceNanos;
             if (why.kind() != StorageException.Kind.BUSY || now - failingSinceNanos >= QUIET_WAIT.toNanos()) {
@@ -307,12 +308,6 @@ public final class ViewFollowers implements ManifestListener {
             }
             retryPause = RETRY.after(retryPause);
             retry = timer == null ? null : timer.schedule(retryPause, this::wake);
-        }
-
-        private void setFailure(@Nullable StorageException why) {
-            synchronized (monitor) {
-                failure = why;
-            }
         }
 
         private void cleanUp() {
@@ -339,12 +334,6 @@ public final class ViewFollowers implements ManifestListener {
             }
         }
 
-        private @Nullable Made current() {
-            synchronized (monitor) {
-                return current;
-            }
-        }
-
         private boolean isUsed(Path view) {
             synchronized (monitor) {
                 return readers.containsKey(view)
@@ -367,24 +356,20 @@ public final class ViewFollowers implements ManifestListener {
                     throw new IllegalStateException("The views of '" + prefix + "' were closed");
                 }
                 Made newest = current;
+                StorageException why = failure;
                 // An empty view needs no links, so it succeeds on a file system where no other view ever will.
-                if (failure != null
-                        && failure.kind() == StorageException.Kind.NO_LINKS
-                        && newest != null
-                        && newest.view().files().isEmpty()) {
-                    throw new StorageException(failure.kind(), String.valueOf(failure.getMessage()), failure);
-                }
-                if (newest != null) {
+                boolean hasNoLinks = why != null && why.kind() == StorageException.Kind.NO_LINKS;
+                if (newest != null && !(hasNoLinks && newest.view().files().isEmpty())) {
                     readers.merge(newest.directory(), 1, Integer::sum);
                     return new ViewLease(newest);
                 }
                 String none = "There is no view of '" + prefix + "' yet";
-                if (isNodeClosed) {
+                if (isNodeClosed && newest == null) {
                     throw new StorageException(none + ", and the node was closed");
                 }
                 long left = nanos - (System.nanoTime() - begun);
-                if (failure != null && (left <= 0 || failure.kind() != StorageException.Kind.BUSY)) {
-                    throw new StorageException(failure.kind(), none + ". " + failure.getMessage(), failure);
+                if (why != null && (left <= 0 || why.kind() != StorageException.Kind.BUSY)) {
+                    throw new StorageException(why.kind(), none + ". " + why.getMessage(), why);
                 }
                 if (left <= 0) {
                     throw new StorageException(StorageException.Kind.BUSY, none + ": try again later");
@@ -448,43 +433,33 @@ public final class ViewFollowers implements ManifestListener {
         /** Runs one callback of the application until it has been told of the newest view. */
         private final class Callback {
             private final Runnable application;
+            /** Above 0 while a thread runs the callback, or is about to. */
+            private final AtomicInteger requests = new AtomicInteger();
+
             private @Nullable Path told;
-            private boolean isRunning;
 
             Callback(Runnable application) {
                 this.application = application;
             }
 
             void request() {
-                synchronized (this) {
-                    if (isRunning) {
-                        return;
-                    }
-                    isRunning = true;
-                }
-                if (!tryExecute(this::run)) {
-                    synchronized (this) {
-                        isRunning = false;
-                    }
+                if (requests.getAndIncrement() == 0 && !tryExecute(this::run)) {
+                    requests.set(0);
                 }
             }
 
             private void run() {
-                while (takeNewView()) {
+                for (int seen = requests.get(); seen > 0; seen = requests.addAndGet(-seen)) {
+                    Made newest = isClosed ? null : current;
                     try {
-                        application.run();
+                        if (newest != null && !newest.directory().equals(told)) {
+                            told = newest.directory();
+                            application.run();
+                        }
                     } catch (Throwable e) { // also errors, for example of class loading
                         log.error(LOG, "the application's callback for a new view of '{}' failed", prefix, e);
                     }
                 }
-            }
-
-            private synchronized boolean takeNewView() {
-                Made newest = isClosed ? null : current();
-                Path directory = newest == null ? null : newest.directory();
-                isRunning = directory != null && !directory.equals(told);
-                told = directory;
-                return isRunning;
             }
         }
     }
