@@ -97,7 +97,8 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
         try (FollowedViews views = files().follow("busy/", outside.resolve("views"))) {
             List<Callable<Void>> tasks = new ArrayList<>();
             for (String writer : List.of("busy/1/", "busy/2/")) {
-                tasks.add(() -> write(writer));
+                FileEntry first = put(writer + "first", "moved");
+                tasks.add(() -> write(writer, first));
                 tasks.add(() -> read(views, writer));
             }
             for (Future<Void> task : threads.invokeAll(tasks, LONG.toSeconds(), TimeUnit.SECONDS)) {
@@ -108,8 +109,8 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
         }
     }
 
-    private Void write(String prefix) throws Exception {
-        FileEntry moved = put(prefix + "first", "moved");
+    private Void write(String prefix, FileEntry first) throws Exception {
+        FileEntry moved = first;
         for (int i = 0; i < CHANGES; i++) {
             FilePath target = FilePath.of(prefix + (i % 2 == 0 ? "x" : "x/y"));
             try (FileChange change = files().change()) {
