@@ -1,8 +1,6 @@
 package io.filereplication.benchmark;
 
 import io.filereplication.cluster.FreePorts;
-import java.io.File;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -16,71 +14,64 @@ import java.util.concurrent.TimeUnit;
 record RestingCostBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final int MEMBERS = 3;
 
-    /** {@code jar} precedes the class path. It is empty for this build. */
-    private record Build(String suffix, String jar) {
-        String goal(String ofThisBuild) {
-            return jar.isEmpty() ? ofThisBuild : "";
-        }
-    }
-
-    private static List<Build> builds() {
-        String jar = System.getProperty("benchmark.released.jar", "");
-        return jar.isEmpty() ? List.of(new Build("", "")) : List.of(new Build("", ""), new Build("_released", jar));
+    private static String goal(String suffix, String ofThisBuild) {
+        return suffix.isEmpty() ? ofThisBuild : "";
     }
 
     void history() throws Exception {
         int changes = quick ? 50 : 200;
         report.describe("One node logs " + changes + " changes of 0.9 MB, which delete absent paths");
-        for (Build build : builds()) {
+        Workspace.forEachBuild(suffix -> {
             // Without dead space, a collection leaves only the live objects.
             List<String> options = List.of("-Xmx700m", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0");
-            ChildProcess node = start(build, options, HistoryMain.class, List.of());
+            ChildProcess node = start(options, HistoryMain.class, List.of());
             double heap = Long.parseLong(node.send("heap " + changes)) / 1e6;
-            report.add(Result.once("log_live_heap_mb" + build.suffix(), "MB", build.goal("<= 32"), heap));
+            report.add(Result.once("log_live_heap_mb" + suffix, "MB", goal(suffix, "<= 32"), heap));
             node.end();
-        }
+        });
     }
 
-    /** All clusters run at the same time, so that they meet the same machine. */
     void groups() throws Exception {
-        int groups = 50;
-        Duration period = Duration.ofSeconds(quick ? 10 : 30);
+        int groups = quick ? 10 : 50;
         report.describe(groups + " idle groups on " + MEMBERS
                 + " servers, after a small and a large put on each server; figures for one server");
-        List<ChildProcess> bare = cluster(new Build("", ""), "bare", groups);
-        List<List<ChildProcess>> clusters = new ArrayList<>();
-        for (Build build : builds()) {
-            clusters.add(cluster(build, "files", groups));
-        }
-        clusters.add(bare);
-        TimeUnit.NANOSECONDS.sleep(2 * period.toNanos()); // for the JVM's compilers, and the end of the puts' round
-        List<List<Double>> shares = new ArrayList<>();
-        clusters.forEach(each -> shares.add(new ArrayList<>()));
-        for (int run = 0; run < 3; run++) {
-            List<Double> before = new ArrayList<>();
-            for (List<ChildProcess> cluster : clusters) {
-                before.add(mean(cluster, "cpu"));
-            }
-            TimeUnit.NANOSECONDS.sleep(period.toNanos());
-            for (int i = 0; i < clusters.size(); i++) {
-                shares.get(i).add(100 * (mean(clusters.get(i), "cpu") - before.get(i)) / period.toNanos());
-            }
-        }
-        Result ofBare = Result.of("idle_core_share_bare", "%", "", shares.get(clusters.size() - 1));
-        report.add(Result.once("idle_sockets_bare", "", "", mean(bare, "sockets")));
-        report.add(ofBare);
-        for (int i = 0; i < builds().size(); i++) {
-            Build build = builds().get(i);
-            double sockets = mean(clusters.get(i), "sockets");
-            List<Double> ratios =
-                    shares.get(i).stream().map(share -> share / ofBare.value()).toList();
-            report.add(Result.once("idle_sockets" + build.suffix(), "", build.goal("<= 40"), sockets));
-            report.add(Result.of("idle_core_share" + build.suffix(), "%", "", shares.get(i)));
-            report.add(Result.of("idle_cpu_over_bare" + build.suffix(), "", build.goal("<= 1.3"), ratios));
-        }
+        Idle bare = measure(cluster("bare", groups));
+        Result ofBare = Result.of("idle_core_share_bare", "%", "", bare.shares().each(share -> share));
+        report.add(Result.once("idle_sockets_bare", "", "", bare.sockets()));
+        report.add(ofBare, bare.shares());
+        Workspace.forEachBuild(suffix -> {
+            Idle idle = measure(cluster("files", groups));
+            report.add(Result.once("idle_sockets" + suffix, "", goal(suffix, "<= 40"), idle.sockets()));
+            report.addMeasured("idle_core_share" + suffix, "%", idle.shares(), share -> share);
+            report.addMeasured(
+                    "idle_cpu_over_bare" + suffix,
+                    "",
+                    goal(suffix, "<= 1.3"),
+                    idle.shares(),
+                    share -> share / ofBare.value());
+        });
     }
 
-    private List<ChildProcess> cluster(Build build, String kind, int groups) throws Exception {
+    /** {@code shares} are percentages of one core. */
+    private record Idle(double sockets, Runs<Double> shares) {}
+
+    /** Ends the servers, because two clusters at once would saturate a small machine. */
+    private Idle measure(List<ChildProcess> servers) throws Exception {
+        long period = Duration.ofSeconds(quick ? 5 : 20).toNanos();
+        TimeUnit.NANOSECONDS.sleep(3 * period); // for the JVM's compilers, and the end of the puts' round
+        Runs<Double> shares = Runs.of(3, 3, () -> {
+            double before = mean(servers, "cpu");
+            TimeUnit.NANOSECONDS.sleep(period);
+            return 100 * (mean(servers, "cpu") - before) / period;
+        });
+        Idle idle = new Idle(mean(servers, "sockets"), shares);
+        for (ChildProcess server : servers) {
+            server.end();
+        }
+        return idle;
+    }
+
+    private List<ChildProcess> cluster(String kind, int groups) throws Exception {
         List<String> peers = new ArrayList<>();
         for (int i = 0; i < MEMBERS; i++) {
             peers.add("n" + i + "," + FreePorts.next() + "," + FreePorts.next());
@@ -89,7 +80,7 @@ record RestingCostBenchmark(Workspace workspace, Report report, boolean quick) {
         for (String self : peers) {
             List<String> arguments = new ArrayList<>(List.of(kind, self));
             arguments.addAll(peers);
-            servers.add(start(build, ChildNode.OPTIONS, GroupsMain.class, arguments));
+            servers.add(start(ChildNode.OPTIONS, GroupsMain.class, arguments));
         }
         for (String step : List.of("add", "use")) {
             for (int group = 0; group < groups; group++) {
@@ -102,20 +93,11 @@ record RestingCostBenchmark(Workspace workspace, Report report, boolean quick) {
     }
 
     /** The first argument of {@code main} is a new directory. */
-    private ChildProcess start(Build build, List<String> options, Class<?> main, List<String> more) throws Exception {
+    private ChildProcess start(List<String> options, Class<?> main, List<String> more) throws Exception {
         Path home = workspace.inMemory("server");
         List<String> arguments = new ArrayList<>(List.of(home.toString()));
         arguments.addAll(more);
-        List<String> command = Workspace.java(options, main, arguments);
-        if (!build.jar().isEmpty()) {
-            if (!Files.isRegularFile(Path.of(build.jar()))) {
-                throw new IllegalArgumentException(
-                        "There is no jar " + build.jar() + ": give benchmark.released.jar an absolute path");
-            }
-            int classPath = command.indexOf("-cp") + 1;
-            command.set(classPath, build.jar() + File.pathSeparator + command.get(classPath));
-        }
-        return new ChildProcess(workspace, command, home.resolve("log"));
+        return new ChildProcess(workspace, options, main, arguments, home.resolve("log"));
     }
 
     private static double mean(List<ChildProcess> servers, String request) throws Exception {

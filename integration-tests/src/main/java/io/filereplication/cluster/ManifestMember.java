@@ -3,6 +3,7 @@ package io.filereplication.cluster;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.client.GroupClient;
+import io.filereplication.client.MemberConnections;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
 import io.filereplication.time.Scheduler;
@@ -76,8 +77,8 @@ public final class ManifestMember extends Member {
     public Writer writer(RaftGroup group, Scheduler scheduler, WriterSettings settings) {
         NodeId self = NodeId.of(id());
         RaftGroupId id = group.getGroupId();
-        GroupClient client =
-                new GroupClient(self, id, group::getPeers, properties, new Parameters(), scheduler::executeSoon);
+        var connections = new MemberConnections(properties, new Parameters(), scheduler::executeSoon, scheduler);
+        GroupClient client = new GroupClient(self, id, group::getPeers, connections, scheduler::executeSoon);
         Writer writer = new Writer(
                 self,
                 UUID.randomUUID(),
@@ -87,6 +88,7 @@ public final class ManifestMember extends Member {
                 settings);
         closers.add(writer::close);
         closers.add(client::close);
+        closers.add(connections::close);
         writer.start();
         return writer;
     }

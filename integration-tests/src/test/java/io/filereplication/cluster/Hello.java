@@ -6,6 +6,7 @@ import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
+import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClientSession;
@@ -38,8 +39,9 @@ public record Hello(NodeId self, ClusterSecrets secrets, Parameters tls) {
         NodeId asked = NodeId.of(peer.getId().toString());
         Credentials credentials = new Credentials(secrets, "", new GroupId(group.getUuid()), self);
         ClientHandshake handshake = new ClientHandshake(credentials, asked, new SecureRandom());
-        try (DataStreamTransport transport = new DataStreamTransport(
-                        "test", group, id -> peer, TestCluster.properties(), tls, FetchConfig.defaults());
+        try (DataConnections connections =
+                        new DataConnections("test", TestCluster.properties(), tls, FetchConfig.defaults());
+                DataStreamTransport transport = new DataStreamTransport(group, id -> peer, connections);
                 PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), TIMEOUT);
                 PeerTransport.Packet packet = answer.next(TIMEOUT)) {
             if (packet == null) {

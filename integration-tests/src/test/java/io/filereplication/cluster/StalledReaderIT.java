@@ -10,6 +10,7 @@ import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Protocol;
@@ -64,13 +65,10 @@ class StalledReaderIT {
                 ClientSession session = new Hello(NodeId.of("n2"), TestCluster.secrets(), new Parameters())
                         .sayTo(cluster.peer(1), group);
                 List<PeerTransport.Response> answers = new ArrayList<>();
-                try (DataStreamTransport transport = new DataStreamTransport(
-                        "test",
-                        group,
-                        id -> behindProxy,
-                        TestCluster.properties(),
-                        new Parameters(),
-                        FetchConfig.defaults())) {
+                try (DataConnections connections = new DataConnections(
+                                "test", TestCluster.properties(), new Parameters(), FetchConfig.defaults());
+                        DataStreamTransport transport =
+                                new DataStreamTransport(group, id -> behindProxy, connections)) {
                     for (int i = 0; i < REQUESTS; i++) {
                         List<WantedRange> whole = List.of(WantedRange.of(large, 0, Protocol.MAX_RESPONSE_BYTES));
                         answers.add(transport.send(

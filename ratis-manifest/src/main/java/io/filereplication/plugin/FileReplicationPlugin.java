@@ -600,7 +600,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             GroupTable opened = new GroupTable(new GroupParts.Host(
                     shared, server, serving, new SnapshotReport(shipping, onDemand, mismatch), followsMembers));
             AddressBook addresses = new AddressBook(dataStreamAddresses, shared::requestAddress);
-            addresses.installIn(installedIn); // before a group creates its transport
+            addresses.installIn(installedIn);
             SetupCheck setup = new SetupCheck(
                     RaftPeerId.valueOf(self.value()),
                     ofServer,

@@ -100,8 +100,7 @@ final class GroupFiles {
         FetchConfig fetching = node.settings().fetch();
         fetcher = context.own(new AuthenticatedFetcher(
                 credentials,
-                new DataStreamTransport(
-                        context.name(), settings.group(), members, node.properties(), node.parameters(), fetching),
+                new DataStreamTransport(settings.group(), members, node.dataConnections()),
                 fetching,
                 node.incoming(),
                 health,

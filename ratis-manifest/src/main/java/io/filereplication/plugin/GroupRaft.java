@@ -42,7 +42,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The layer of a group that uses Raft: the members, this node's right to vote, and the writer of log entries. */
 final class GroupRaft {
-    /** A member that hangs blocks up to two workers, which close its connections. */
+    /** Each call of a server whose disk hangs, and each TLS probe of a member that hangs, blocks one worker. */
     private static final int CONNECTION_WORKERS = 64;
 
     private final GroupContext context;
@@ -86,8 +86,8 @@ final class GroupRaft {
         beside = ofApplication == null ? null : new GroupBeside(ofApplication, context, members::where);
         Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
-        Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
-                self, settings.group(), peers, node.properties(), node.parameters(), connections::executeSoon));
+        Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(
+                new GroupClient(self, settings.group(), peers, node.memberConnections(), connections::executeSoon));
         LogWitness witness = context.own(openWitness(context, store));
         participation = context.own(new Participation(
                 self,

@@ -118,8 +118,7 @@ abstract class GroupTransfer {
                                     self,
                                     group,
                                     members::otherPeers,
-                                    node.properties(),
-                                    node.parameters(),
+                                    node.memberConnections(),
                                     scheduler::executeSoon)),
                             isManifestEmbedded(replicated));
             LeaderCheck leader = new LeaderCheck(histories, scheduler);
@@ -131,7 +130,7 @@ abstract class GroupTransfer {
             FetchConfig fetching = node.settings().fetch();
             AuthenticatedFetcher fetcher = closer.add(new AuthenticatedFetcher(
                     credentials,
-                    new DataStreamTransport(name, channelId, members, node.properties(), node.parameters(), fetching),
+                    new DataStreamTransport(channelId, members, node.dataConnections()),
                     fetching,
                     node.incoming(),
                     new PeerHealth(scheduler),

@@ -1,8 +1,10 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.client.MemberConnections;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.PortProbes;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Scheduler;
@@ -27,7 +29,7 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.util.JavaUtils;
 
-/** The parts that all groups of a server share: settings, secrets, bandwidth, permits, and threads. Closed after the groups. */
+/** The parts that all groups of a server share: settings, secrets, bandwidth, permits, connections, and threads. Closed after the groups. */
 final class SharedParts implements AutoCloseable {
     /** Time between two checks of the secrets file. */
     private static final Duration SECRETS_INTERVAL = Duration.ofSeconds(1);
@@ -52,6 +54,8 @@ final class SharedParts implements AutoCloseable {
     private final Scheduler probeThreads;
     private final PortProbes portProbes;
     private final StaleConnectionFix staleConnections;
+    private final MemberConnections memberConnections;
+    private final DataConnections dataConnections;
 
     /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is invalid. */
     SharedParts(
@@ -83,14 +87,17 @@ final class SharedParts implements AutoCloseable {
             outgoing = new BandwidthLimits<>(scheduler);
             outgoing.limit(settings.outgoing().node(), settings.outgoing().eachPeer());
             capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
-            secretsThread.execute(() -> {
-                secretsThread.execute(this::watchSecrets); // runs next, on the same thread
-                ServerSessions.loadAlgorithms();
-            });
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
             portProbes = new PortProbes(probeThreads);
             staleConnections = new StaleConnectionFix(probeThreads);
+            memberConnections =
+                    new MemberConnections(properties, this.parameters, probeThreads::executeSoon, probeThreads);
+            dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());
+            secretsThread.execute(() -> {
+                secretsThread.execute(this::watchSecrets); // runs next, on the same thread
+                ServerSessions.loadAlgorithms();
+            });
             isComplete = true;
         } finally {
             if (!isComplete) {
@@ -109,7 +116,7 @@ final class SharedParts implements AutoCloseable {
         });
     }
 
-    /** Checks the secrets regularly, so that even an idle node takes and logs each step of a rotation. */
+    /** Checks the secrets regularly, so that even an idle node takes and logs each step of a rotation. Also closes unused connections. */
     private void watchSecrets() {
         try {
             secretsThread.sleep(SECRETS_INTERVAL);
@@ -118,11 +125,21 @@ final class SharedParts implements AutoCloseable {
             if (tls != null) {
                 tls.closeWithdrawn();
             }
+            memberConnections.closeUnused();
+            dataConnections.closeUnused();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
             secretsThread.execute(this::watchSecrets); // ignored after close()
         }
+    }
+
+    MemberConnections memberConnections() {
+        return memberConnections;
+    }
+
+    DataConnections dataConnections() {
+        return dataConnections;
     }
 
     NodeId self() {
@@ -200,6 +217,8 @@ final class SharedParts implements AutoCloseable {
 
     @Override
     public void close() {
+        dataConnections.close();
+        memberConnections.close();
         probeThreads.close();
         metrics.close();
         applicationThreads.releaseIdleWorkers();

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * in its Raft configuration, and Ratis ignores a {@code setConfiguration} that changes only addresses. An address that the application has
  * not named is requested from the member, and is valid until a connection fails.
  *
- * <p>Each {@link DataStreamTransport} finds the book in the server's {@link Parameters}, beside its TLS settings. Thread-safe.
+ * <p>{@link DataConnections} finds the book in the server's {@link Parameters}, beside its TLS settings. Thread-safe.
  */
 public final class AddressBook {
     private static final String PARAMETER = "file.replication.address-book";

@@ -6,12 +6,17 @@ import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -19,7 +24,9 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.ratis.client.DataStreamClient;
+import org.apache.ratis.client.DataStreamClientRpc;
 import org.apache.ratis.client.api.DataStreamInput;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -32,47 +39,48 @@ import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.ReferenceCountedObject;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * A connection to one peer for one lane, with its own thread for sending requests. The first request creates the
  * client. The client is closed when the connection is retired and its last response has been released.
  */
 final class DataStreamConnection {
-    private static final Logger LOG = LoggerFactory.getLogger(DataStreamConnection.class);
-    /** Maximum number of requests that wait for the connection. A puller's workers never send that many. */
-    private static final int MAX_WAITING = 256;
+    /** Maximum number of requests that wait for the connection. The workers of hundreds of groups may send at once. */
+    private static final int MAX_WAITING = 4_096;
     /** The wait for a smaller message says nothing about the rate of the link. */
     private static final int MIN_TIMED_BYTES = 64 << 10;
 
     private final String name;
     private final RaftPeer peer;
-    private final RaftGroupId group;
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
     private final ThreadPoolExecutor connector;
     private final SilenceLimit silenceLimit;
+    private final Runnable onBroken;
+    /** Ratis's client has one group, so each group gets one that sends through {@link #client}. Only the connector thread uses this map. */
+    private final Map<RaftGroupId, DataStreamClient> ofGroups = new HashMap<>();
 
     private final Object lock = new Object();
     private @Nullable DataStreamClient client;
     private int openResponses;
     private long usedNanos = System.nanoTime();
     private boolean retired;
-    private boolean closed;
+
+    /** A group, and its open responses on all connections. The set is thread-safe. */
+    record Caller(RaftGroupId group, Set<StreamResponse> responses) {}
 
     DataStreamConnection(
             String owner,
             RaftPeer peer,
             Lane lane,
-            RaftGroupId group,
             RaftProperties properties,
             @Nullable Parameters parameters,
-            SilenceLimit silenceLimit) {
+            SilenceLimit silenceLimit,
+            Runnable onBroken) {
+        this.onBroken = onBroken;
         this.silenceLimit = silenceLimit;
         this.name = owner + "->" + peer.getId() + "-" + lane.name().toLowerCase(Locale.ROOT);
         this.peer = peer;
-        this.group = group;
         this.properties = properties;
         this.parameters = parameters;
         this.connector =
@@ -84,7 +92,7 @@ final class DataStreamConnection {
         this.connector.allowCoreThreadTimeOut(true);
     }
 
-    String address() {
+    private String address() {
         return peer.getDataStreamAddress();
     }
 
@@ -105,21 +113,18 @@ final class DataStreamConnection {
         }
     }
 
-    /** Returns true if no more data will come on this connection. */
-    private boolean isClosed() {
-        synchronized (lock) {
-            return closed;
-        }
-    }
-
     /**
      * Sends the request as soon as there is a connection. Does not wait for the connection: the reader of the response
      * does. Returns null if the connection was retired meanwhile and nothing was sent.
      */
-    PeerTransport.@Nullable Response send(ByteBuffer request, Duration connectTimeout) throws FetchException {
+    PeerTransport.@Nullable Response send(Caller caller, ByteBuffer request, Duration connectTimeout)
+            throws FetchException {
+        synchronized (lock) {
+            usedNanos = System.nanoTime();
+        }
         CompletableFuture<DataStreamInput> sent = new CompletableFuture<>();
         try {
-            connector.execute(() -> open(request, sent));
+            connector.execute(() -> open(caller.group(), request, sent));
         } catch (RejectedExecutionException e) {
             if (!isUsable()) {
                 return null;
@@ -129,16 +134,25 @@ final class DataStreamConnection {
                     MAX_WAITING + " requests already wait for the connection " + name,
                     e);
         }
-        return new StreamResponse(sent, connectTimeout);
+        StreamResponse response = new StreamResponse(caller, sent, connectTimeout);
+        caller.responses().add(response);
+        return response;
     }
 
     /** Runs on the connector thread, where Ratis may block indefinitely. */
-    private void open(ByteBuffer request, CompletableFuture<DataStreamInput> sent) {
+    private void open(RaftGroupId group, ByteBuffer request, CompletableFuture<DataStreamInput> sent) {
         if (sent.isDone()) {
             return;
         }
         try {
-            DataStreamInput input = client().streamReadOnly(request);
+            DataStreamClientRpc rpc = client().getClientRpc();
+            DataStreamInput input = ofGroups.computeIfAbsent(
+                            group,
+                            first -> newClient()
+                                    .setGroupId(first)
+                                    .setDataStreamClientRpc(rpc)
+                                    .build())
+                    .streamReadOnly(request);
             if (!sent.complete(input)) {
                 input.close();
                 release();
@@ -146,7 +160,7 @@ final class DataStreamConnection {
         } catch (IOException | RuntimeException e) {
             release();
             // Retired here, because the reader may be gone, and the next request must not get the same client.
-            retire();
+            broken();
             sent.completeExceptionally(e);
         }
     }
@@ -165,25 +179,19 @@ final class DataStreamConnection {
         }
         // Without the lock, because this resolves the peer's name and reads TLS files.
         avoidReverseLookup(address());
-        DataStreamClient built = DataStreamClient.newBuilder()
-                .setDataStreamServer(peer)
-                .setGroupId(group)
-                .setProperties(properties)
-                .setParameters(parameters)
-                .build();
-        boolean isInUse = false;
-        try {
-            synchronized (lock) {
-                throwIfRetired();
-                client = built;
-                isInUse = true;
-                return built;
-            }
-        } finally {
-            if (!isInUse) {
-                close(built);
-            }
+        DataStreamClient built = newClient().build();
+        synchronized (lock) {
+            client = built; // if the connection was retired meanwhile, the release closes the client
+            throwIfRetired();
+            return built;
         }
+    }
+
+    private DataStreamClient.Builder newClient() {
+        return DataStreamClient.newBuilder()
+                .setDataStreamServer(peer)
+                .setProperties(properties)
+                .setParameters(parameters);
     }
 
     /**
@@ -226,18 +234,22 @@ final class DataStreamConnection {
         close(unused);
     }
 
-    /** Closes the connection and aborts all its responses at once. */
+    /** Closes the connection at once, also while it connects. */
     void close() {
         DataStreamClient open;
         synchronized (lock) {
             retired = true;
-            closed = true;
             open = client;
             client = null;
         }
         // Waiting requests fail immediately.
         connector.shutdownNow().forEach(Runnable::run);
         close(open);
+    }
+
+    private void broken() {
+        onBroken.run();
+        retire();
     }
 
     private @Nullable DataStreamClient takeUnusedClient() {
@@ -251,11 +263,7 @@ final class DataStreamConnection {
 
     private void close(@Nullable DataStreamClient unused) {
         if (unused != null) {
-            try {
-                unused.close();
-            } catch (IOException | RuntimeException e) {
-                LOG.debug("{}: the connection did not close cleanly", this, e);
-            }
+            Closer.closeQuietly(unused);
         }
     }
 
@@ -268,7 +276,7 @@ final class DataStreamConnection {
      * The messages of one read-only stream. Each reply of Ratis has Netty memory that must be released. The reader of a packet
      * releases it. This class releases the replies that arrive after {@link #close()}.
      */
-    private final class StreamResponse implements PeerTransport.Response {
+    final class StreamResponse implements PeerTransport.Response {
 
         /** Completes with the stream when the connection is open and the request was sent. */
         private final CompletableFuture<DataStreamInput> opening;
@@ -281,13 +289,15 @@ final class DataStreamConnection {
         /** The start of {@link #pending}. */
         private long pendingNanos;
 
-        private boolean closed;
+        private final Caller caller;
+        private final AtomicBoolean isEnded = new AtomicBoolean();
 
         /**
          * Creates the response to a request. The request is sent when {@code opening} completes. Closing the response
          * before that cancels {@code opening}.
          */
-        StreamResponse(CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
+        StreamResponse(Caller caller, CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
+            this.caller = caller;
             this.opening = opening;
             this.connectTimeout = connectTimeout;
             this.startNanos = System.nanoTime();
@@ -295,8 +305,8 @@ final class DataStreamConnection {
 
         @Override
         public PeerTransport.@Nullable Packet next(Duration timeout) throws FetchException, InterruptedException {
-            if (closed) {
-                throw new FetchException(FetchException.Kind.UNREACHABLE, "The response on " + name + " is closed");
+            if (isEnded.get()) {
+                throw ended();
             }
             DataStreamInput input = opened == null ? awaitOpening(timeout) : opened;
             if (input == null) {
@@ -318,9 +328,11 @@ final class DataStreamConnection {
                 return packet(reply);
             } catch (ExecutionException e) {
                 pending = null;
-                boolean silent = e.getCause() instanceof TimeoutIOException && !isClosed();
-                retire();
-                if (silent) {
+                if (isEnded.get()) {
+                    throw ended();
+                }
+                broken();
+                if (e.getCause() instanceof TimeoutIOException) {
                     // Ratis's own idle timeout, of a response that was not read meanwhile.
                     throw new SilentPeerException("No data arrived on " + name + ": " + Reasons.of(e), e);
                 }
@@ -329,19 +341,19 @@ final class DataStreamConnection {
             }
         }
 
+        private FetchException ended() {
+            return new FetchException(FetchException.Kind.UNREACHABLE, "The response on " + name + " was closed");
+        }
+
         /** Returns null after {@code timeout}. */
         private @Nullable ReferenceCountedObject<DataStreamReply> awaitReply(
                 CompletableFuture<ReferenceCountedObject<DataStreamReply>> read, Duration timeout)
                 throws FetchException, ExecutionException, InterruptedException {
             long until = System.nanoTime() + timeout.toNanos();
             while (!awaitDone(read, Math.min(until - System.nanoTime(), nanosUntilSilent()))) {
-                if (isClosed()) {
-                    // When a connection closes, Ratis does not notify its other streams.
-                    throw new FetchException(FetchException.Kind.UNREACHABLE, "The connection " + name + " was closed");
-                }
                 if (nanosUntilSilent() <= 0) {
-                    // Ratis does not report a reset of the connection either.
-                    retire();
+                    // Ratis does not report a reset of the connection.
+                    broken();
                     long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - pendingNanos);
                     throw new SilentPeerException("No data arrived on " + name + " for " + millis + " ms");
                 }
@@ -381,10 +393,12 @@ final class DataStreamConnection {
                 if (System.nanoTime() - startNanos < connectTimeout.toNanos()) {
                     return null;
                 }
-                retire();
+                broken();
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE,
                         "No connection " + name + " at " + address() + " within " + connectTimeout.toMillis() + " ms");
+            } catch (CancellationException e) {
+                throw ended();
             } catch (ExecutionException e) {
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE,
@@ -409,37 +423,34 @@ final class DataStreamConnection {
 
         @Override
         public void close() {
-            if (closed) {
-                return;
-            }
-            closed = true;
-            // If the stream is opened later, the connector thread closes it and releases the connection.
-            boolean isOpen = !opening.cancel(false) && !opening.isCompletedExceptionally();
-            if (isOpen) {
-                close(opening.join());
+            abort();
+            if (pending != null) {
+                var unused = pending.thenAccept(ReferenceCountedObject::release);
+                pending = null;
             }
         }
 
         @Override
         public void reject() {
             close();
-            DataStreamConnection.this.close();
+            broken();
+            caller.responses().stream()
+                    .filter(other -> other.connection().equals(connection()))
+                    .forEach(StreamResponse::abort);
         }
 
-        private void close(DataStreamInput input) {
-            try {
-                input.close();
-            } catch (IOException e) {
-                LOG.debug("{}: the response did not close cleanly", name, e);
+        private DataStreamConnection connection() {
+            return DataStreamConnection.this;
+        }
+
+        /** Ends the response, and wakes its reader. Any thread may call this. Idempotent. */
+        void abort() {
+            caller.responses().remove(this);
+            // If the stream is opened later, the connector thread closes it and releases the connection.
+            if (isEnded.compareAndSet(false, true) && !opening.cancel(false) && !opening.isCompletedExceptionally()) {
+                Closer.closeQuietly(opening.join());
+                release();
             }
-            if (pending != null) {
-                var unused = pending.whenComplete((reply, failure) -> {
-                    if (reply != null) {
-                        reply.release();
-                    }
-                });
-            }
-            release();
         }
 
         /** A reply. Closing it releases its memory. */

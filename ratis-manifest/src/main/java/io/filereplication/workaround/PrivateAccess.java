@@ -19,6 +19,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -67,6 +68,11 @@ public final class PrivateAccess {
             field("RaftServerImpl", "snapshotRequestHandler", Object.class),
             method("SnapshotManagementRequestHandler", "completeTakingSnapshot", void.class, long.class));
 
+    static final PrivateAccess CLIENT_CHANNEL = new PrivateAccess(
+            "each request to a member occupies a thread, so a member that hangs delays the requests to others",
+            "remove a member that hangs",
+            field("grpc.client.GrpcClientProtocolClient", "clientChannel", ManagedChannel.class));
+
     static final PrivateAccess ACCEPT_LOG = new PrivateAccess(
             "Ratis logs each probe of its data port",
             "set the level of Netty's LoggingHandler to WARN",
@@ -88,6 +94,7 @@ public final class PrivateAccess {
             INITIAL_PEERS,
             PENDING_TRANSFER,
             SNAPSHOT_REPLY,
+            CLIENT_CHANNEL,
             ACCEPT_LOG,
             PEER_CHANNEL,
             CACHE_EVICTION);
@@ -170,6 +177,11 @@ public final class PrivateAccess {
 
     /** Runs {@code use} for this division, unless the workaround is off. Switches it off if Ratis's objects are not as expected. Returns true on success. */
     boolean use(RaftServer.Division division, Use use) {
+        return use(division.getMemberId(), use);
+    }
+
+    /** {@code name} is the prefix of log lines. */
+    boolean use(Object name, Use use) {
         if (problem.get() != null) {
             return false;
         }
@@ -177,28 +189,23 @@ public final class PrivateAccess {
             use.run(this);
             return true;
         } catch (InvocationTargetException e) {
-            onThrown(division, e);
+            onThrown(name, e);
         } catch (ReflectiveOperationException | ClassCastException | IllegalArgumentException e) {
             if (switchOff("its use has failed with " + e.getClass().getSimpleName())) {
-                LOG.warn("{}: {}", division.getMemberId(), problem.get(), e);
+                LOG.warn("{}: {}", name, problem.get(), e);
             }
         } catch (RuntimeException e) {
-            onThrown(division, e);
+            onThrown(name, e);
         }
         return false;
     }
 
     /** The reflection has worked, but Ratis has thrown, as a closing server may. The next use may succeed. */
-    private void onThrown(RaftServer.Division division, Exception failure) {
+    private void onThrown(Object name, Exception failure) {
         if (hasRatisThrown.compareAndSet(false, true)) {
-            LOG.warn(
-                    "{}: Ratis has rejected a workaround. If that lasts, {}: {}",
-                    division.getMemberId(),
-                    consequence,
-                    wayOut,
-                    failure);
+            LOG.warn("{}: Ratis has rejected a workaround. If that lasts, {}: {}", name, consequence, wayOut, failure);
         } else {
-            LOG.debug("{}: Ratis has rejected a workaround", division.getMemberId(), failure);
+            LOG.debug("{}: Ratis has rejected a workaround", name, failure);
         }
     }
 

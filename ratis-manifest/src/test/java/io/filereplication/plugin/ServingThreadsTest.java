@@ -12,12 +12,14 @@ import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.PeerHealth;
+import io.filereplication.log.Closer;
 import io.filereplication.loopback.MemoryPartialFile;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServedFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.FileServer;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.testing.FreePorts;
@@ -79,6 +81,7 @@ class ServingThreadsTest {
             .setAddress("127.0.0.1:" + FreePorts.next())
             .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
             .build();
+    private final Closer closer = new Closer("test");
     private final MapManifest manifest = new MapManifest();
     private final ServedFiles files = new ServedFiles();
     private final Set<String> resolving = ConcurrentHashMap.newKeySet();
@@ -87,7 +90,8 @@ class ServingThreadsTest {
     private final Set<String> sending = ConcurrentHashMap.newKeySet();
 
     @AfterEach
-    void closeScheduler() {
+    void close() {
+        closer.close();
         scheduler.close();
     }
 
@@ -239,10 +243,11 @@ class ServingThreadsTest {
     }
 
     private AuthenticatedFetcher fetcher(NodeId client) {
+        DataConnections connections =
+                closer.add(new DataConnections("test", new RaftProperties(), new Parameters(), FetchConfig.defaults()));
         return new AuthenticatedFetcher(
                 ServingNode.credentials(client),
-                new DataStreamTransport(
-                        "test", GROUP, id -> peer, new RaftProperties(), new Parameters(), FetchConfig.defaults()),
+                new DataStreamTransport(GROUP, id -> peer, connections),
                 FetchConfig.defaults(),
                 new BandwidthLimits<>(scheduler),
                 new PeerHealth(scheduler),

@@ -2,6 +2,7 @@ package io.filereplication.stream;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchConfig;
@@ -23,9 +24,8 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.RaftConfigKeys;
@@ -53,6 +53,8 @@ class DataStreamTransportTest {
     private static final Duration CONNECT = Duration.ofSeconds(10);
     private static final Duration LONG = Duration.ofSeconds(10);
 
+    private static final FetchConfig PATIENT = new FetchConfig(CONNECT, LONG, LONG, LONG, LONG);
+
     @TempDir
     Path directory;
 
@@ -64,6 +66,7 @@ class DataStreamTransportTest {
             .build();
     private final RaftProperties properties = new RaftProperties();
     private final List<AutoCloseable> open = new ArrayList<>();
+    private final List<DataStreamTransport> ofGroups = new ArrayList<>();
 
     @AfterEach
     void closeEverything() throws Exception {
@@ -182,8 +185,7 @@ class DataStreamTransportTest {
         Duration minute = Duration.ofMinutes(1);
         FetchConfig patient = new FetchConfig(CONNECT, minute, minute, minute, minute);
 
-        try (DataStreamTransport transport =
-                        new DataStreamTransport("test", groupId, id -> peer, properties, new Parameters(), patient);
+        try (DataStreamTransport transport = new DataStreamTransport(groupId, id -> peer, connections(patient));
                 PeerTransport.Response response = transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT)) {
             assertThat(response.next(FetchConfig.defaults().silenceLimit().plusMillis(500)))
                     .isNull();
@@ -311,8 +313,7 @@ class DataStreamTransportTest {
         FetchConfig impatient = new FetchConfig(CONNECT, Duration.ofNanos(1), LONG, LONG, LONG);
         try (ServerSocket server =
                         new ServerSocket(port(peer.getDataStreamAddress()), 5, InetAddress.getLoopbackAddress());
-                DataStreamTransport transport =
-                        new DataStreamTransport("test", groupId, id -> peer, properties, new Parameters(), impatient)) {
+                DataStreamTransport transport = new DataStreamTransport(groupId, id -> peer, connections(impatient))) {
             server.setSoTimeout((int) LONG.toMillis());
             PeerTransport.Response busy = transport.send(PEER, Lane.SMALL, bytes("the first"), CONNECT);
             try (Socket first = server.accept()) {
@@ -358,11 +359,12 @@ class DataStreamTransportTest {
     @Test
     void aRetiredConnectionSendsNothingAndDoesNotSayThatThePeerIsOutOfReach() throws Exception {
         DataStreamConnection connection = new DataStreamConnection(
-                "test", peer, Lane.SMALL, groupId, properties, new Parameters(), new SilenceLimit(LONG, LONG));
+                "test", peer, Lane.SMALL, properties, new Parameters(), new SilenceLimit(LONG, LONG), () -> {});
         connection.retire();
 
         assertThat(connection.isUsable()).isFalse();
-        assertThat(connection.send(bytes("?"), CONNECT)).isNull();
+        assertThat(connection.send(new DataStreamConnection.Caller(groupId, new HashSet<>()), bytes("?"), CONNECT))
+                .isNull();
     }
 
     @Test
@@ -384,23 +386,98 @@ class DataStreamTransportTest {
                 .hasMessageContaining("stranger is not a member");
     }
 
-    /** A replaced node gets a new id. Without this rule, two connections would stay open for each old id. */
+    /** Otherwise two connections would stay open for each former member. */
     @Test
-    void keepsNoConnectionToWhoIsNoMemberAnyMore() throws Exception {
-        NodeId next = NodeId.of("next");
-        Map<NodeId, RaftPeer> members = new ConcurrentHashMap<>(Map.of(PEER, peer));
-        DataStreamTransport transport = new DataStreamTransport(
-                "test", groupId, members::get, properties, new Parameters(), FetchConfig.defaults());
+    void anIdleConnectionIsClosed() throws Exception {
+        DataConnections shared = connections(new FetchConfig(CONNECT, Duration.ofMillis(1), LONG, LONG, LONG));
+        ServerSocket server = listen();
+        PeerTransport.Response response = ofNewGroup(shared).send(PEER, Lane.SMALL, bytes("the first"), CONNECT);
+        Socket accepted = accept(server, "the first");
+        shared.closeUnused();
+        ofNewGroup(shared).send(PEER, Lane.SMALL, bytes("the second"), CONNECT);
+        readUntil(accepted, "the second");
+        response.close();
+        ofGroups.forEach(DataStreamTransport::close);
+
+        accepted.setSoTimeout(20);
+        await().atMost(LONG).ignoreException(SocketTimeoutException.class).until(() -> {
+            shared.closeUnused();
+            return accepted.getInputStream().read(new byte[4096]) < 0;
+        });
+    }
+
+    @Test
+    void groupsShareAConnectionAndEndOnlyTheirOwnResponses() throws Exception {
+        DataConnections shared = connections(PATIENT);
+        ServerSocket server = listen();
+        DataStreamTransport closing = ofNewGroup(shared);
+        PeerTransport.Response closed = closing.send(PEER, Lane.SMALL, bytes("the first"), CONNECT);
+        Socket accepted = accept(server, "the first");
+        PeerTransport.Response forged = ofNewGroup(shared).send(PEER, Lane.SMALL, bytes("the second"), CONNECT);
+        readUntil(accepted, "the second");
+        DataStreamTransport staying = ofNewGroup(shared);
+        PeerTransport.Response other = staying.send(PEER, Lane.SMALL, bytes("the third"), CONNECT);
+        readUntil(accepted, "the third");
+
+        closing.close();
+        assertThatThrownBy(() -> closed.next(LONG)).hasMessageContaining("was closed");
+        try (PeerTransport.Response unused = staying.send(PEER, Lane.SMALL, bytes("the fourth"), CONNECT)) {
+            readUntil(accepted, "the fourth");
+        }
+        forged.reject();
+
+        assertThat(other.next(Duration.ofMillis(1))).isNull();
+        accepted.setSoTimeout(50);
+        assertThatThrownBy(accepted.getInputStream()::readAllBytes).isInstanceOf(SocketTimeoutException.class);
+        other.close();
+        accepted.setSoTimeout((int) LONG.toMillis());
+        accepted.getInputStream().readAllBytes(); // until the connection is closed
+    }
+
+    @Test
+    void aConnectionForLargeResponsesServesOneGroupAtATime() throws Exception {
+        DataConnections shared = connections(PATIENT);
+        ServerSocket server = listen();
+        PeerTransport.Response first =
+                new DataStreamTransport(groupId, id -> peer, shared).send(PEER, Lane.BULK, bytes("the first"), CONNECT);
+        Socket ofFirst = accept(server, "the first");
+        ofNewGroup(shared).send(PEER, Lane.BULK, bytes("the second"), CONNECT);
+        accept(server, "the second");
+
+        DataStreamConnection used = shared.get(groupId, peer, Lane.BULK);
+        first.close();
+        await().atMost(LONG).until(() -> used.isIdleFor(Duration.ZERO));
+        ofNewGroup(shared).send(PEER, Lane.BULK, bytes("the third"), CONNECT);
+
+        readUntil(ofFirst, "the third");
+    }
+
+    private DataConnections connections(FetchConfig timeouts) {
+        DataConnections shared = new DataConnections("test", properties, new Parameters(), timeouts);
+        open.add(shared);
+        return shared;
+    }
+
+    private DataStreamTransport ofNewGroup(DataConnections shared) {
+        DataStreamTransport transport = new DataStreamTransport(RaftGroupId.randomId(), id -> peer, shared);
+        ofGroups.add(transport);
         open.add(transport);
-        transport.send(PEER, Lane.SMALL, bytes("?"), CONNECT).close();
-        transport.send(PEER, Lane.BULK, bytes("?"), CONNECT).close();
-        assertThat(transport.connections()).isEqualTo(2);
+        return transport;
+    }
 
-        members.remove(PEER);
-        members.put(next, RaftPeer.newBuilder(peer).setId(next.value()).build());
-        transport.send(next, Lane.SMALL, bytes("?"), CONNECT).close();
+    private ServerSocket listen() throws IOException {
+        ServerSocket server = new ServerSocket(port(peer.getDataStreamAddress()), 5, InetAddress.getLoopbackAddress());
+        open.add(server);
+        server.setSoTimeout((int) LONG.toMillis());
+        return server;
+    }
 
-        assertThat(transport.connections()).isEqualTo(1);
+    private Socket accept(ServerSocket server, String request) throws IOException {
+        Socket accepted = server.accept();
+        open.add(accepted);
+        accepted.setSoTimeout((int) LONG.toMillis());
+        readUntil(accepted, request);
+        return accepted;
     }
 
     @Test
@@ -417,12 +494,7 @@ class DataStreamTransportTest {
 
     private DataStreamTransport transport() {
         DataStreamTransport transport = new DataStreamTransport(
-                "test",
-                groupId,
-                id -> id.equals(PEER) ? peer : null,
-                properties,
-                new Parameters(),
-                FetchConfig.defaults());
+                groupId, id -> id.equals(PEER) ? peer : null, connections(FetchConfig.defaults()));
         open.add(transport);
         return transport;
     }

@@ -23,7 +23,7 @@ public interface PeerTransport extends AutoCloseable {
     Response send(NodeId peer, Lane lane, ByteBuffer request, Duration connectTimeout)
             throws FetchException, InterruptedException;
 
-    /** Closes all connections, which aborts all open responses. Idempotent. */
+    /** Aborts all open responses. Idempotent. */
     @Override
     void close();
 
@@ -45,7 +45,7 @@ public interface PeerTransport extends AutoCloseable {
         void close();
 
         /**
-         * Closes the response and its connection, which also aborts all other responses on that connection. Call this
+         * Closes the response, aborts this transport's other responses on its connection, and gives up that connection. Call this
          * after a message that is forged or belongs to another response, because more such messages may follow.
          * Idempotent, also after {@link #close}.
          */

@@ -1,0 +1,210 @@
+package io.filereplication.client;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.log.Closer;
+import io.filereplication.testing.FreePorts;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.SocketTimeoutException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.client.RaftClientConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftClientRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.protocol.exceptions.TimeoutIOException;
+import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.rpc.SupportedRpcType;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.grpc.Context;
+import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+@Timeout(value = 2, unit = TimeUnit.MINUTES)
+class MemberConnectionsTest {
+    private static final int LONG_MILLIS = 60_000;
+    private static final RaftGroupId GROUP = RaftGroupId.randomId();
+
+    @TempDir
+    Path directory;
+
+    private final int port = FreePorts.next();
+    private final RaftPeer peer =
+            RaftPeer.newBuilder().setId("n2").setAddress("127.0.0.1:" + port).build();
+    private final RaftProperties properties = new RaftProperties();
+    private final Closer closer = new Closer("test");
+    private final CompletableFuture<Void> hasWaitingRequest = new CompletableFuture<>();
+    private final CompletableFuture<Message> lateReply = new CompletableFuture<>();
+    private volatile long nanos;
+
+    @AfterEach
+    void close() {
+        lateReply.complete(Message.EMPTY);
+        closer.close();
+    }
+
+    @Test
+    void theErrorOfOneGroupFailsNoRequestOfAnother() throws Exception {
+        startServer();
+        MemberConnections connections = connections(LONG_MILLIS);
+        CompletableFuture<RaftClientReply> waiting = send(connections, GROUP, "wait");
+        hasWaitingRequest.get();
+
+        assertThatThrownBy(send(connections, RaftGroupId.randomId(), "now")::get)
+                .hasCauseInstanceOf(GroupMismatchException.class);
+
+        lateReply.complete(Message.valueOf("late"));
+        assertThat(waiting.get().getMessage().getContent().toStringUtf8()).isEqualTo("late");
+    }
+
+    /** Otherwise the first {@code status} after the restart of a member would report that the member does not reply. */
+    @Test
+    void theFirstRequestReachesAServerThatWasDown() throws Exception {
+        MemberConnections connections = connections(LONG_MILLIS);
+        for (int i = 0; i < 3; i++) {
+            assertThatThrownBy(send(connections, GROUP, "now")::get).hasCauseInstanceOf(IOException.class);
+        }
+        startServer();
+
+        // An interceptor sends its requests in the context of a call that may have ended.
+        Context.CancellableContext ended = Context.current().withCancellation();
+        ended.close();
+        assertThat(ended.call(() -> send(connections, GROUP, "now")).get().isSuccess())
+                .isTrue();
+    }
+
+    @Test
+    void aServerWithoutGrpcIsReached() throws Exception {
+        RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
+        startServer();
+
+        assertThat(send(connections(LONG_MILLIS), GROUP, "now").get().isSuccess())
+                .isTrue();
+    }
+
+    @Test
+    void groupsShareASilentConnectionWhichIsReplacedAtGrowingIntervals() throws Exception {
+        ServerSocket silent = listen();
+        MemberConnections connections = connections(1);
+        silent.setSoTimeout(50);
+        awaitNewConnection(silent, 0, connections);
+        for (int second : List.of(3, 9, 21, 33)) {
+            timeOutAt(second - 1, connections);
+            timeOutAt(second - 1, connections);
+            assertThatThrownBy(silent::accept).isInstanceOf(SocketTimeoutException.class);
+
+            awaitNewConnection(silent, second, connections);
+        }
+    }
+
+    @Test
+    void aConnectionThatNoGroupUsesIsClosed() throws Exception {
+        ServerSocket silent = listen();
+        MemberConnections connections = connections(LONG_MILLIS);
+        CompletableFuture<RaftClientReply> reply = send(connections, GROUP, "now");
+        Socket accepted = closer.add(silent.accept());
+        accepted.setSoTimeout(LONG_MILLIS);
+        nanos = MemberConnections.MAX_UNUSED.toNanos() - 1;
+        connections.closeUnused();
+        assertThat(reply).isNotDone();
+
+        nanos = MemberConnections.MAX_UNUSED.toNanos();
+        connections.closeUnused();
+
+        accepted.getInputStream().readAllBytes(); // until the connection is closed
+        connections.close();
+        assertThatThrownBy(send(connections, GROUP, "now")::get).hasMessageContaining("are closed");
+    }
+
+    /** A request may time out before gRPC connects for it. */
+    private void awaitNewConnection(ServerSocket silent, int second, MemberConnections connections) {
+        await().atMost(Duration.ofMillis(LONG_MILLIS))
+                .ignoreException(SocketTimeoutException.class)
+                .until(() -> {
+                    timeOutAt(second, connections);
+                    return closer.add(silent.accept()).isConnected();
+                });
+    }
+
+    private void timeOutAt(int second, MemberConnections connections) {
+        nanos = Duration.ofSeconds(second).toNanos();
+        assertThatThrownBy(send(connections, RaftGroupId.randomId(), "now")::get)
+                .hasRootCauseInstanceOf(TimeoutIOException.class);
+    }
+
+    private ServerSocket listen() throws IOException {
+        ServerSocket socket = closer.add(new ServerSocket(port, 5, InetAddress.getLoopbackAddress()));
+        socket.setSoTimeout(LONG_MILLIS);
+        return socket;
+    }
+
+    private MemberConnections connections(int timeoutMillis) {
+        RaftClientConfigKeys.Rpc.setRequestTimeout(
+                properties, TimeDuration.valueOf(timeoutMillis, TimeUnit.MILLISECONDS));
+        ExecutorService workers = Executors.newCachedThreadPool();
+        closer.add(workers::shutdownNow);
+        return closer.add(new MemberConnections(properties, new Parameters(), workers, () -> nanos));
+    }
+
+    private CompletableFuture<RaftClientReply> send(MemberConnections connections, RaftGroupId group, String text) {
+        return connections.send(
+                peer,
+                RaftClientRequest.newBuilder()
+                        .setClientId(ClientId.randomId())
+                        .setServerId(peer.getId())
+                        .setGroupId(group)
+                        .setCallId(CallId.getAndIncrement())
+                        .setMessage(Message.valueOf(text))
+                        .setType(RaftClientRequest.staleReadRequestType(-1))
+                        .build());
+    }
+
+    private void startServer() throws IOException {
+        RaftServerConfigKeys.setStorageDir(properties, List.of(directory.toFile()));
+        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
+        GrpcConfigKeys.Server.setPort(properties, port);
+        NettyConfigKeys.Server.setHost(properties, "127.0.0.1");
+        NettyConfigKeys.Server.setPort(properties, port);
+        RaftServer server = closer.add(RaftServer.newBuilder()
+                .setServerId(peer.getId())
+                .setGroup(RaftGroup.valueOf(GROUP, peer))
+                .setProperties(properties)
+                .setStateMachine(new BaseStateMachine() {
+                    @Override
+                    public CompletableFuture<Message> queryStale(Message request, long minIndex) {
+                        if (!request.getContent().toStringUtf8().equals("wait")) {
+                            return CompletableFuture.completedFuture(request);
+                        }
+                        hasWaitingRequest.complete(null);
+                        return lateReply;
+                    }
+                })
+                .build());
+        server.start();
+    }
+}
