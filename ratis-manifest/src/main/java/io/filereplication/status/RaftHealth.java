@@ -98,7 +98,7 @@ public final class RaftHealth {
         if (failure != null) {
             return found(
                     Code.LOG_UNWRITABLE.problem("The Raft log cannot be written: " + Reasons.ofRoot(failure)
-                            + "; free some space and restart this node"),
+                            + "; free some space or repair the disk, and restart this node"),
                     true);
         }
         RaftServer running = server.get();

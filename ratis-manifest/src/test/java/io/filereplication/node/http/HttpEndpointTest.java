@@ -121,7 +121,8 @@ class HttpEndpointTest {
                         new IOException("Failed to flush log_inprogress_1", new IOException("No space left on device")),
                         null);
 
-        assertIsDown("The Raft log cannot be written: No space left on device; free some space and restart this node");
+        assertIsDown(
+                "The Raft log cannot be written: No space left on device; free some space or repair the disk, and restart this node");
     }
 
     /** Ratis closes its server after a long pause of the process. */
