@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.ids.RaftIds;
 import io.filereplication.plugin.MemberChange.Members;
+import io.filereplication.time.Backoff;
 import io.filereplication.time.Deadline;
 import java.io.IOException;
 import java.time.Duration;
@@ -31,6 +32,9 @@ final class CommittedMembers {
     /** A longer election timeout replaces this limit, so that a follower with rare heartbeats sends no requests. */
     private static final long MAX_LEADER_SILENCE_MILLIS = 3_000;
 
+    /** A search for the leader opens a connection to each server, which takes the processor time that a starved group needs for its election. */
+    private static final Backoff WITHOUT_LEADER = new Backoff(Duration.ofSeconds(1), Duration.ofSeconds(8));
+
     private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(3);
     private static final Duration COMMIT_INTERVAL = Duration.ofMillis(100);
 
@@ -42,6 +46,9 @@ final class CommittedMembers {
     private volatile Members reported = Members.of((RaftConfiguration) null);
     /** Looking it up blocks while the server adds the group, and the thread that adds it may read the status. */
     private volatile RaftServer.@Nullable Division division;
+
+    private volatile Duration pause = Duration.ZERO;
+    private volatile long searchedNanos;
 
     /** {@code own} is this server's configuration at that time. */
     private record Found(
@@ -82,14 +89,16 @@ final class CommittedMembers {
         return served;
     }
 
-    /** Updates {@link #last}, without a request if possible. See {@link #request}. */
+    /** Updates {@link #last}, without a request if possible, and less often while no leader is found. See {@link #request}. */
     void refresh(Members others) throws InterruptedException {
         RaftServer.Division served = lookUp();
         RaftConfiguration own = own();
         if (served != null && own != null && isSettled(served, own)) {
             found = new Found(Members.of(own), served.getInfo().getLeaderId(), own);
-        } else {
-            var unused = request(others);
+            pause = Duration.ZERO;
+        } else if (pause.isZero() || context.scheduler().nanoTime() - searchedNanos >= pause.toNanos()) {
+            pause = request(others).isPresent() ? Duration.ZERO : WITHOUT_LEADER.after(pause);
+            searchedNanos = context.scheduler().nanoTime();
         }
     }
 
