@@ -251,9 +251,27 @@
       <id>campaign</id>
       <properties>
         <campaign.minutes>60</campaign.minutes>
+        <campaign.library>${project.build.directory}/faults.so</campaign.library>
       </properties>
       <build>
         <plugins>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>exec-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>fault-library</id>
+                <phase>pre-integration-test</phase>
+                <goals>
+                  <goal>exec</goal>
+                </goals>
+                <configuration>
+                  <executable>gcc</executable>
+                  <commandlineArgs>-shared -fPIC -o "${campaign.library}" src/test/resources/io/filereplication/operator/faults.c -ldl</commandlineArgs>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
           <plugin>
             <groupId>org.apache.maven.plugins</groupId>
             <artifactId>maven-failsafe-plugin</artifactId>
@@ -263,6 +281,9 @@
               <systemPropertyVariables>
                 <campaign.minutes>${campaign.minutes}</campaign.minutes>
               </systemPropertyVariables>
+              <environmentVariables>
+                <LD_PRELOAD>${campaign.library}</LD_PRELOAD>
+              </environmentVariables>
             </configuration>
           </plugin>
         </plugins>

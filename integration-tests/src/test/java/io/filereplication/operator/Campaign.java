@@ -1,6 +1,7 @@
 package io.filereplication.operator;
 
 import io.filereplication.FilePath;
+import io.filereplication.cluster.Member;
 import io.filereplication.operator.Ledger.Call;
 import io.filereplication.operator.Ledger.Commit;
 import io.filereplication.operator.Ledger.Condition;
@@ -14,8 +15,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -62,8 +65,19 @@ final class Campaign {
         }
     }
 
-    /** @param bound the group must work again within this time after the faults of a round */
-    record Settings(Shape shape, int rounds, Duration electionTimeout, Duration bound) {}
+    /**
+     * @param bound the group must work again within this time after the faults of a round
+     * @param stalls the number of further rounds, each of which has one of the {@code stallKinds}
+     * @param stallBoundsPercent stretches the times within which a group must deal with a stall
+     */
+    record Settings(
+            Shape shape,
+            int rounds,
+            Duration electionTimeout,
+            Duration bound,
+            int stalls,
+            List<Stalls.Kind> stallKinds,
+            int stallBoundsPercent) {}
 
     Campaign(long seed, Settings settings) {
         this.seed = seed;
@@ -82,7 +96,12 @@ final class Campaign {
                 cluster.bootstrap(random, settings.bound());
                 for (int round = 1; round <= settings.rounds(); round++) {
                     note("round " + round);
-                    round(cluster, round);
+                    round(cluster, round, Optional.empty());
+                }
+                List<Stalls.Kind> kinds = new ArrayList<>(settings.stallKinds());
+                Collections.shuffle(kinds, random);
+                for (int i = 0; i < settings.stalls(); i++) {
+                    round(cluster, 0, Optional.of(kinds.get(i % kinds.size())));
                 }
             } catch (Violation | RuntimeException | IOException e) {
                 String report = report(cluster, e);
@@ -95,7 +114,7 @@ final class Campaign {
         DiskImage.delete(directory);
         return "Seed " + seed + " passed: " + steps + " steps, " + calls + " calls, " + s3Calls + " of them over S3, "
                 + wonRaces + " races with a known winner, " + views + " views and backups, " + strictRounds + " of "
-                + settings.rounds() + " rounds with all checks, " + millis() / 1000 + " s";
+                + (settings.rounds() + settings.stalls()) + " rounds with all checks, " + millis() / 1000 + " s";
     }
 
     private Cluster open(Path directory) throws IOException {
@@ -105,14 +124,22 @@ final class Campaign {
         };
     }
 
-    private void round(Cluster cluster, int round) throws IOException, InterruptedException {
+    /** A round with a {@code stall} has no other step. */
+    private void round(Cluster cluster, int round, Optional<Stalls.Kind> stall)
+            throws IOException, InterruptedException {
         ledgerOfRound.set(new Ledger());
         Sample first = currentSample(cluster.processes().get(0));
         Promise promise = new Promise(cluster.processes().size());
         Cluster.Round operator = cluster.begin(promise, first.history());
         Optional<ObjectWrite> won = raceToCreate(cluster);
         List<Race> disturbed = new ArrayList<>();
-        for (Step step : cluster.plan(round, random)) {
+        if (stall.isPresent()) {
+            note("step " + ++steps + ": " + stall.get());
+            Map<NodeProcess, Member> members = new LinkedHashMap<>();
+            cluster.processes().forEach(node -> members.put(node, cluster.machineOf(node)));
+            new Stalls(members, clients, settings, random, this::note).run(stall.get());
+        }
+        for (Step step : stall.isPresent() ? List.<Step>of() : cluster.plan(round, random)) {
             if (disturbed.isEmpty() && (step.action() == Action.KILL || step.action() == Action.PARTITION)) {
                 won.ifPresent(put -> disturbed.add(raceToReplace(cluster, put)));
             }

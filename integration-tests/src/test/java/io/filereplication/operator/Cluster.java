@@ -1,5 +1,6 @@
 package io.filereplication.operator;
 
+import io.filereplication.cluster.Member;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -13,6 +14,9 @@ interface Cluster extends AutoCloseable {
 
     /** The running nodes. Between two rounds, these are the members. */
     List<NodeProcess> processes();
+
+    /** The machine on which a node runs. */
+    Member machineOf(NodeProcess node);
 
     /** Draws the steps of a round. The first round has the number 1. */
     List<Step> plan(int round, Random random);

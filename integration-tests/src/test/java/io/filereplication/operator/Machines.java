@@ -106,6 +106,11 @@ final class Machines implements Cluster {
     }
 
     @Override
+    public Member machineOf(NodeProcess node) {
+        return withId(node.toString()).orElseThrow();
+    }
+
+    @Override
     public List<Step> plan(int round, Random random) {
         return Plan.round(random);
     }

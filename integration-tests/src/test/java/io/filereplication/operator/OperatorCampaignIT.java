@@ -6,6 +6,7 @@ import io.filereplication.time.Deadline;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
+import java.util.List;
 import java.util.Locale;
 import java.util.Queue;
 import java.util.concurrent.Callable;
@@ -13,6 +14,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
@@ -31,7 +33,7 @@ class OperatorCampaignIT {
     @ValueSource(longs = {81, 55})
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theGroupSurvivesTheSeedsOfEachBuild(long seed) throws Exception {
-        run(seed, new Settings(Shape.NODES, ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5)));
+        run(seed, new Settings(Shape.NODES, ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5), 0, List.of(), 100));
     }
 
     /** Begins new seeds until the time or their number is used up, or one has failed. A seed waits much, so several run at once. */
@@ -44,12 +46,20 @@ class OperatorCampaignIT {
         Shape shape =
                 Shape.valueOf(System.getProperty("campaign.shape", "nodes").toUpperCase(Locale.ROOT));
         int threads = Integer.getInteger("campaign.threads", shape == Shape.NODES ? 2 : 1);
+        String kinds = System.getProperty("campaign.stalls.kinds", "");
         Settings settings = new Settings(
                 shape,
                 Integer.getInteger("campaign.rounds", ROUNDS),
                 // A new JVM is slow, and takes processor time from the others.
                 Duration.ofMillis(Long.getLong("campaign.election", shape == Shape.NODES ? 400 : 2_000)),
-                Duration.ofSeconds(Long.getLong("campaign.bound", 120)));
+                Duration.ofSeconds(Long.getLong("campaign.bound", 120)),
+                Integer.getInteger("campaign.stalls", 2),
+                kinds.isEmpty()
+                        ? List.of(Stalls.Kind.values())
+                        : Stream.of(kinds.split(",", -1))
+                                .map(Stalls.Kind::valueOf)
+                                .toList(),
+                Integer.getInteger("campaign.stalls.percent", 100));
         AtomicLong begun = new AtomicLong();
         Queue<Throwable> failures = new ConcurrentLinkedQueue<>();
         Callable<Void> worker = () -> {

@@ -1,5 +1,6 @@
 package io.filereplication.operator;
 
+import io.filereplication.cluster.Member;
 import io.filereplication.cluster.S3Connection;
 import io.filereplication.cluster.TestCluster;
 import java.io.IOException;
@@ -16,7 +17,7 @@ import java.util.function.Consumer;
 
 /**
  * The embedded shape: processes of the {@link Application}, whose files follow its members. The operator has only Ratis's shell, {@code fr},
- * and the disks. The servers connect to each other directly, so this shape has no faults of the network.
+ * and the disks. The servers connect to each other directly, so this shape has no partitions.
  */
 final class Servers implements Cluster {
     /** The number of members that each repair restores. */
@@ -60,6 +61,14 @@ final class Servers implements Cluster {
     @Override
     public List<NodeProcess> processes() {
         return running().stream().<NodeProcess>map(Server::process).toList();
+    }
+
+    @Override
+    public Member machineOf(NodeProcess node) {
+        return running().stream()
+                .filter(server -> server.process().equals(node))
+                .findAny()
+                .orElseThrow();
     }
 
     @Override

@@ -5,6 +5,8 @@
  * {@code Plan} drew, while each node's {@code Workload} and {@code S3Client} write and read. Then the faults end, and a repair does what the status says.
  * Finally {@code ManifestCheck} and {@code LinearizabilityCheck} examine the {@code Ledger}. {@code Promise} decides which checks apply.
  *
+ * <p>The last rounds of a seed have one fault of {@code Stalls} each, such as a disk that hangs.
+ *
  * <p>The clients, the ledger and the checks are the same for both shapes of a {@code Cluster}:
  *
  * <pre>
