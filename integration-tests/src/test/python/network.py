@@ -175,10 +175,10 @@ class Group:
         return subprocess.run([self.fr[node], *words, "--dir", self.home / f"n{node}"], capture_output=True, text=True, timeout=120)
 
     def elections(self, after=0):
-        """The time and the winner of each election."""
-        return sorted((at, node) for node in NODES
-                      for stamp in re.findall(r"^(\S+) .* for becomeLeader", (self.home / f"n{node}.log").read_text(), re.M)
-                      if (at := datetime.fromisoformat(stamp).timestamp()) >= after)
+        """The time and the winner of each election, in the order of the terms. A slow node may log its victory after its successor."""
+        won = sorted((int(term), datetime.fromisoformat(stamp).timestamp(), node) for node in NODES
+                     for stamp, term in re.findall(r"^(\S+) .* at term (\d+) for becomeLeader", (self.home / f"n{node}.log").read_text(), re.M))
+        return [(at, node) for _, at, node in won if at >= after]
 
     def roles(self):
         """The leader, then the followers."""
