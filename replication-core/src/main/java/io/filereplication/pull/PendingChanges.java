@@ -188,6 +188,11 @@ final class PendingChanges {
             buffered.add(change);
         } else if (!change.paths.isEmpty()) {
             Set<ChangeGroup> connected = groups.touching(change.paths.keySet());
+            // The publisher may not have seen the newest state of a single path yet. It must not be forgotten if it
+            // deletes the path, or has the content that readers see there, because the begun file is older.
+            connected.stream()
+                    .filter(group -> group.newest.paths.size() == 1 && !isComplete(group.begun))
+                    .forEach(this::overtake);
             change.number = ++lastNumber;
             ChangeGroup group = connected.isEmpty() ? new ChangeGroup(change) : join(connected);
             group.newest.add(change);
@@ -416,10 +421,16 @@ final class PendingChanges {
                         .toList();
     }
 
-    /** Returns true if no other path must change together with this one. */
-    synchronized boolean isAlone(FilePath path) {
-        ChangeGroup group = groups.map.get(path);
-        return group == null || group.newest.paths.size() == 1;
+    /**
+     * Returns the file to {@link #skip} if {@code entry} finds no space: that entry if no other path changes with it, or the single replaced
+     * file behind which its change waits. Empty if a change of several paths has begun.
+     */
+    synchronized Optional<FileEntry> toSkipForSpace(FileEntry entry) {
+        ChangeGroup group = groups.map.get(entry.path());
+        if (group == null || group.newest.paths.size() == 1) {
+            return Optional.of(entry);
+        }
+        return group.begun.paths.size() == 1 ? group.begun.files().stream().findAny() : Optional.empty();
     }
 
     /** The number of paths in unfinished changes. */

@@ -23,6 +23,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -469,7 +470,7 @@ final class Pulls {
             case FAILED -> {
                 retry(pull, reason);
                 if (pull.isHopeless(config.attempts())) {
-                    skip(pull);
+                    skip(pull.entry);
                 }
             }
             case BUSY -> retrySoon(pull, reason);
@@ -699,10 +700,10 @@ final class Pulls {
         if (pull.failures.uncounted() <= MAX_TRIES_WITHOUT_SPACE) {
             return;
         }
-        PendingChanges.State change = changes.isAlone(pull.path()) ? null : changes.giveUp(pull.path());
-        if (change == null) {
-            skip(pull);
-        } else {
+        Optional<FileEntry> toSkip = changes.toSkipForSpace(pull.entry);
+        toSkip.ifPresent(this::skip);
+        PendingChanges.State change = toSkip.isPresent() ? null : changes.giveUp(pull.path());
+        if (change != null) {
             parts.log()
                     .warn(
                             LOG,
@@ -713,8 +714,8 @@ final class Pulls {
     }
 
     /** Stops waiting for a version that does not come, if the log has replaced it. Newer versions might otherwise never be finished. */
-    private void skip(Pull pull) {
-        PendingChanges.State newest = changes.skip(pull.entry);
+    private void skip(FileEntry entry) {
+        PendingChanges.State newest = changes.skip(entry);
         if (newest != null) {
             newest.paths().keySet().forEach(this::endOutdated);
         }

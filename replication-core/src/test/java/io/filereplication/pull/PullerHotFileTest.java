@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.disk.MemoryDisk;
 import io.filereplication.fetch.FetchException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -78,6 +79,58 @@ class PullerHotFileTest {
         node.assertNotHere(PATH);
         assertThat(node.switches).isEmpty();
         assertThat(node.count("missing")).isZero();
+    }
+
+    @Test
+    void aDeleteEndsTheFetchAlthoughThePathIsPutAgainAtOnce() {
+        replace();
+        duringTheNextFetch(() -> {
+            node.puller.pause();
+            replace();
+            node.manifest.delete(PATH);
+            replace();
+        });
+
+        node.run();
+
+        node.assertNotHere(PATH);
+    }
+
+    @Test
+    void aPathDoesNotGoBackBehindAVersionWithItsPresentContent() {
+        replace();
+        node.run();
+        replace();
+        duringTheNextFetch(() -> {
+            node.puller.pause();
+            versions.add(node.manifest.register(PATH, content("version 0"), A));
+            replace();
+        });
+
+        node.run();
+
+        node.assertHere(versions.get(2));
+    }
+
+    @Test
+    void aChangeStaysWholeWhileAReplacedVersionTakesItsSpace() {
+        try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(8 << 20)).started()) {
+            byte[] old = content("x".repeat(5 << 20));
+            byte[] next = content("y".repeat(5 << 20));
+            List.of(content("part"), old, next).forEach(bytes -> full.fetcher.has(A, bytes));
+            FileEntry part = full.manifest.register(FilePath.of("part"), content("part"), A);
+            full.run();
+            full.fetcher.hook = () -> {
+                full.fetcher.hook = () -> {};
+                full.manifest.change(List.of(PATH.value()), next, A, List.of(part.path()));
+                full.advance(Duration.ofSeconds(5));
+            };
+
+            full.manifest.register(PATH, old, A);
+            full.advance(Duration.ofMinutes(1));
+
+            assertThat(full.switches).containsExactly("+[part] -[]", "+[" + PATH + "] -[part]");
+        }
     }
 
     @Test
