@@ -9,6 +9,7 @@ import io.filereplication.FilePath;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -29,14 +30,18 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Counts the threads of the plugin in a server with many groups. */
+/** Counts the threads and the connections of the plugin in a server with many groups. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
 @Tag("slow")
 class IdleGroupsTest {
@@ -106,6 +111,56 @@ class IdleGroupsTest {
                             .hasSizeLessThanOrEqualTo(MAX_THREADS));
         }
         await().atMost(TIMEOUT).untilAsserted(() -> assertThat(ourThreads()).isEmpty());
+    }
+
+    @Test
+    @EnabledOnOs(OS.LINUX)
+    void moreGroupsNeedNoMoreConnections() throws Exception {
+        EmbeddedMember near = EmbeddedMember.of("n1", directory);
+        EmbeddedMember far = EmbeddedMember.of("n2", directory);
+        Path source = Files.writeString(directory.resolve("source"), "content");
+        try (FileReplicationServer first = near.builder().build();
+                FileReplicationServer second = far.builder().build()) {
+            first.start();
+            second.start();
+            List<RaftGroupId> some = groups.subList(0, 4);
+            for (RaftGroupId id : some) {
+                RaftGroup group = RaftGroup.valueOf(id, near.peer(), far.peer());
+                for (RaftServer server : List.of(first.server(), second.server())) {
+                    server.groupManagement(
+                            GroupManagementRequest.newAdd(ClientId.randomId(), server.getId(), 0, group, false));
+                }
+            }
+            await().atMost(TIMEOUT)
+                    .until(() -> some.stream()
+                            .allMatch(id -> first.group(id).fullyCaughtUp()
+                                    && second.group(id).fullyCaughtUp()));
+            for (RaftGroupId id : some) {
+                first.files(id).put(FilePath.of("file"), source, Attributes.NONE);
+            }
+
+            // A probe of the port may be open too.
+            assertThat(connectionsTo(far.peer().getDataStreamAddress())).isLessThanOrEqualTo(2);
+            // Ratis has one for entries and one for heartbeats.
+            await().atMost(TIMEOUT)
+                    .untilAsserted(() ->
+                            assertThat(connectionsTo(far.peer().getAddress())).isBetween(1L, 3L));
+        }
+    }
+
+    /** Counts the established connections, which have the state 01. */
+    private static long connectionsTo(String address) throws IOException {
+        String remote = ":%04X 01 ".formatted(NetUtils.createSocketAddr(address).getPort());
+        long count = 0;
+        for (Path table : List.of(Path.of("/proc/net/tcp"), Path.of("/proc/net/tcp6"))) {
+            if (Files.exists(table)) {
+                count += Files.readAllLines(table).stream()
+                        .filter(line -> line.contains(remote))
+                        .distinct()
+                        .count();
+            }
+        }
+        return count;
     }
 
     /** Omits Ratis's threads, whose names have other patterns, such as {@code <node>@<group>-StateMachineUpdater}. */
