@@ -25,6 +25,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The <i>round</i> is a number in the manifest. A log entry increases it when a node wants to delete promised bytes, or before the voters
  * change. A change names the round in which its holders have promised its bytes. In any later round they may be gone, so a change with new content is
  * then {@link Outcome#EXPIRED}. Content that the path already has needs no promise, because its holders keep it as a registered file.
+ * The writer then renews expired promises before it acknowledges the change.
  */
 final class ChangePlan {
     private final NavigableMap<FilePath, FileEntry> entries;

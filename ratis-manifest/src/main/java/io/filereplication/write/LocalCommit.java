@@ -67,7 +67,7 @@ final class LocalCommit {
         AWAITS_QUORUM,
         /** The writer has the change, which may take effect at any time. */
         PROPOSED,
-        /** The change has taken effect, but this node has counted itself as the holder of a file that it will not keep. */
+        /** The change has taken effect on content that was registered already, and some of its holders may not keep that. */
         AWAITS_COPIES,
         /** The change has taken effect, and the puller gives the files their paths. */
         PUBLISHING,
@@ -345,23 +345,30 @@ final class LocalCommit {
         }
     }
 
-    /** Finds other holders if this node has counted itself, but another node was first to register the same content. */
+    /**
+     * Finds holders again if another put was first to register the same content. This node may then not keep a file for which it has counted
+     * itself. And the log accepts such content in any round, so the promises may have ended before it was registered.
+     */
     private void onRegistered(ChangeResult decision) {
         // Deletes and empty files also succeed on full disks.
         if (change.puts().stream().anyMatch(put -> put.sizeBytes() > 0)) {
             node.health().putSucceeded();
         }
-        List<Change.Put> leaving = change.puts().stream()
-                .filter(put -> counted.contains(put.path())
-                        && !willKeep(put, decision.present().get(put.path())))
-                .toList();
-        if (leaving.isEmpty()) {
+        boolean isRoundOver = node.manifest().round() != need.held().join();
+        List<Change.Put> unsafe = new ArrayList<>();
+        for (Change.Put put : change.puts()) {
+            FileEntry present = decision.present().get(put.path());
+            boolean isLeaving = !willKeep(put, present) && counted.remove(put.path());
+            if (isLeaving || (isRoundOver && present != null && decision.at().isAfter(present.contentLsn()))) {
+                unsafe.add(put);
+            }
+        }
+        if (unsafe.isEmpty()) {
             publish(decision);
             return;
         }
         become(State.AWAITS_COPIES);
-        counted.clear();
-        Need others = needOf(leaving);
+        Need others = needOf(unsafe).after(need);
         var unused = node.writeQuorum().hold(List.of(others));
         var unusedToo = others.held()
                 .whenCompleteAsync(

@@ -213,6 +213,26 @@ final class LocalCommitTest {
         assertThat(end).isCompleted();
     }
 
+    /** The other put may have needed fewer copies. */
+    @Test
+    void anExpiredPromiseDoesNotCountIfAnotherPutHasRegisteredTheContentSince() throws Exception {
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+        node.others.put(OTHER, HoldAnswer.held(1, 1));
+        node.log.fates.add(Fate.LOST);
+        CompletableFuture<?> call = run(change("1", MINE).commitAsync());
+        node.log.endRound(OTHER);
+        putElsewhere("1", THEIRS);
+        node.others.put(OTHER, HoldAnswer.BUSY);
+
+        node.time.advance(Duration.ofSeconds(10));
+        assertThat(node.files.get(A).attributes()).isEqualTo(MINE);
+        assertThat(call).isNotDone();
+
+        node.others.put(OTHER, HoldAnswer.held(node.log.manifest.round(), 1));
+        node.time.advance(Duration.ofSeconds(2));
+        assertThat(call).isCompleted();
+    }
+
     // The caller's entry.
 
     @Test
