@@ -188,6 +188,43 @@ class OperationsIT {
                 """);
     }
 
+    /** The disk has few inodes, and another program takes all but five. The big file then uses up the budget of the old views. */
+    @Test
+    void followedViewsSurviveAFullDiskAndStayWithinTheirBudget() throws Exception {
+        List<String> shell = new ArrayList<>(shellWithMounts());
+        assumeTrue(!shell.isEmpty(), "a small file system can be mounted: root, or user namespaces");
+        shell.add("bash");
+        try (ShellScript script = new ShellScript(home, "/tmp/operations")) {
+            String said = script.add("views", """
+                    mkdir -p /tmp/operations/n1/disk && cd /tmp/operations
+                    mount -t tmpfs -o size=200m,nr_inodes=600 none n1/disk
+                    await() { for _ in $(seq 600); do "$@" && return; sleep 0.2; done; cat said; false; }
+                    fr secret generate n1/secret
+                    echo 'node.files = disk/files' > n1/node.properties
+                    fr node --id n1 --peer n1=127.0.0.1:6101:6102 --http off --dir n1 > n1/log 2>&1 &
+                    await fr catch-up --dir n1
+                    for d in $(seq 10); do mkdir -p db/$d; echo $d > db/$d/file; done
+                    head -c 30000000 /dev/zero > db/big
+                    fr put -r db db/ --dir n1
+                    mkdir n1/disk/views n1/disk/other
+                    for n in $(seq 600); do touch n1/disk/other/$n 2> /dev/null || break; done
+                    rm n1/disk/other/{1..5}
+                    fr view db/ n1/disk/views --follow --interval 100ms --keep 8s --dir n1 > said 2>&1 &
+                    await grep -q 'The disk is full' said
+                    rm -r n1/disk/other
+                    await test -e n1/disk/views/current/db/big
+                    fr rm db/big --dir n1
+                    await grep -q 'views are made less often' said
+                    fr put db/1/file db/new --dir n1
+                    await test -e n1/disk/views/current/db/new
+                    test -z "$(find n1/disk/views -name big)"
+                    cat said
+                    """).run(shell.toArray(String[]::new));
+
+            assertThat(said).containsOnlyOnce("The disk is full").contains("give a shorter --keep");
+        }
+    }
+
     /** Is skipped if this user cannot mount a file system. The incident of the full disk is not tested then. */
     @Test
     void aDiskCanBeMadeFullHere() throws Exception {
