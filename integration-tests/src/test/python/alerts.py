@@ -217,7 +217,7 @@ def network(fr, stack):
     until("n2 has another secret", lambda: trial.put("a", os.urandom(9)) or "SecretsDiffer" in trial.firing())
     trial.fires("SecretsDiffer")
     trial.set_secret("n2", trial.secret)
-    trial.fr("n2", "catch-up", "--wait", "60s")
+    trial.fr("n2", "catch-up", "--wait", "100s")  # a peer that failed authentication is skipped for 60 s
     trial.ends()
     return trial.fired
 
