@@ -62,15 +62,34 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
         });
     }
 
+    /** The newest version of a hot object may never be here, so the first one that arrives after the request began will do. */
     CompletableFuture<Reply> get(Request request, Operations.Caller caller) {
-        return whenLocal(ObjectName.of(request), workers.reading, caller, entry -> {
-            Reply head = head(request, entry);
-            Range range = head.range();
-            if (range.sizeBytes() > Body.SMALL_DOCUMENT_BYTES) {
-                return new Reply(head.status(), head.headers(), head.document(), files.open(entry), range).now();
+        CompletableFuture<FileEntry> first = new CompletableFuture<>();
+        CompletableFuture<Reply> reply = whenLocal(ObjectName.of(request), workers.reading, caller, newest -> {
+            try {
+                return get(request, newest);
+            } catch (FileNotLocalException e) {
+                if (first.isDone()) {
+                    return get(request, first.join());
+                }
+                var arrival = files.awaitLocal(newest.path(), POLL.multipliedBy(MAX_POLLS));
+                CompletableFuture<?> unused = first.whenComplete((here, failure) -> arrival.cancel(false));
+                unused = arrival.thenApply(here -> first.complete(here.lsn().isAfter(newest.lsn()) ? here : newest));
+                throw e;
             }
-            return new Reply(head.status(), head.headers(), readAtOnce(entry, range), null, Range.NONE).now();
         });
+        var unused = reply.whenComplete((sent, failure) -> first.cancel(false));
+        return reply;
+    }
+
+    private CompletableFuture<Reply> get(Request request, FileEntry entry)
+            throws S3Exception, IOException, StorageException {
+        Reply head = head(request, entry);
+        Range range = head.range();
+        if (range.sizeBytes() > Body.SMALL_DOCUMENT_BYTES) {
+            return new Reply(head.status(), head.headers(), head.document(), files.open(entry), range).now();
+        }
+        return new Reply(head.status(), head.headers(), readAtOnce(entry, range), null, Range.NONE).now();
     }
 
     /** Reads a few bytes on this thread. {@link ReplySender} would wake one worker to read them, and another to close the file. */

@@ -60,6 +60,9 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
     /** The bytes of all files are on their way, and never arrive. */
     volatile boolean isArriving;
 
+    /** If set, only this version is ever here. */
+    volatile CompletableFuture<FileEntry> onlyArrival;
+
     volatile StorageException diskFailure;
 
     Fixture(Path directory) throws Exception {
@@ -108,6 +111,9 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     @Override
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
+        if (onlyArrival != null && !entry.equals(onlyArrival.getNow(null))) {
+            throw new FileNotLocalException(entry.version(), "not yet");
+        }
         if (isArriving || absent.containsKey(entry.path().value())) {
             throw new FileNotLocalException(entry.version(), "not yet");
         }
@@ -116,6 +122,14 @@ final class Fixture extends InMemoryFileReplication implements AutoCloseable {
 
     @Override
     public synchronized CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
+        if (onlyArrival != null) {
+            FileEntry registered = get(path);
+            return onlyArrival
+                    .thenCompose(here -> registered.lsn().isAfter(here.lsn())
+                            ? new CompletableFuture<FileEntry>()
+                            : CompletableFuture.completedFuture(here))
+                    .completeOnTimeout(registered, timeout.toMillis(), TimeUnit.MILLISECONDS);
+        }
         if (isArriving) {
             return new CompletableFuture<FileEntry>()
                     .completeOnTimeout(get(path), timeout.toMillis(), TimeUnit.MILLISECONDS);

@@ -566,6 +566,21 @@ class ObjectsTest extends WithEndpoint {
     }
 
     @Test
+    void aGetOfAnObjectThatIsReplacedFasterThanItArrivesTakesTheFirstVersionThatIsHere() throws Exception {
+        s3.write("sales/a", "old");
+        s3.onlyArrival = new CompletableFuture<>();
+        try (Call.Wire wire = new Call.Wire(s3.endpoint.address())
+                .write(s3.call("GET", "/sales/a").text())) {
+            eventually(() -> s3.onlyArrival.getNumberOfDependents() > 0);
+            var fetched = s3.write("sales/a", "fetched");
+            s3.write("sales/a", "newest");
+            s3.onlyArrival.complete(fetched);
+
+            assertThat(wire.read(true).body()).isEqualTo("fetched");
+        }
+    }
+
+    @Test
     void aFullDiskGivesAnErrorWithoutLocalPaths() throws Exception {
         s3.diskFailure = new StorageException(StorageException.Kind.NO_ROOM, "/private/path");
 

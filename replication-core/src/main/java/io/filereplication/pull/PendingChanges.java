@@ -188,8 +188,7 @@ final class PendingChanges {
             buffered.add(change);
         } else if (!change.paths.isEmpty()) {
             Set<ChangeGroup> connected = groups.touching(change.paths.keySet());
-            // The publisher may not have seen the newest state of a single path yet. It must not be forgotten if it
-            // deletes the path, or has the content that readers see there, because the begun file is older.
+            // The older file must not follow a delete, or a put of the content at the path, that next() has not seen.
             connected.stream()
                     .filter(group -> group.newest.paths.size() == 1 && !isComplete(group.begun))
                     .forEach(this::overtake);
