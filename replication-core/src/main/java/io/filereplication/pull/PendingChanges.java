@@ -162,6 +162,7 @@ final class PendingChanges {
         }
     }
 
+    private final Predicate<FileEntry> isPublished;
     private final Predicate<FileEntry> isHere;
     private final ByPath<ChangeGroup> groups = new ByPath<>();
     /** Groups that must be checked, because a change or a file has arrived. */
@@ -177,9 +178,10 @@ final class PendingChanges {
     /** The result of the last comparison, until its paths have changed. */
     private @Nullable State missed;
 
-    /** {@code isHere} returns true if all bytes of the file are on this node, published or kept. It must not do I/O. */
-    PendingChanges(Predicate<FileEntry> isHere) {
-        this.isHere = isHere;
+    /** A file is <em>here</em> if it is published or kept. The tests must not do I/O. */
+    PendingChanges(Predicate<FileEntry> isPublished, Predicate<FileEntry> isKept) {
+        this.isPublished = isPublished;
+        this.isHere = isPublished.or(isKept);
     }
 
     /** Adds a change from the log. */
@@ -190,7 +192,9 @@ final class PendingChanges {
             Set<ChangeGroup> connected = groups.touching(change.paths.keySet());
             // The older file must not follow a delete, or a put of the content at the path, that next() has not seen.
             connected.stream()
-                    .filter(group -> group.newest.paths.size() == 1 && !isComplete(group.begun))
+                    .filter(group -> group.newest.paths.size() == 1)
+                    .filter(group -> !isComplete(group.begun)
+                            || group.newest.files().stream().allMatch(isPublished))
                     .forEach(this::overtake);
             change.number = ++lastNumber;
             ChangeGroup group = connected.isEmpty() ? new ChangeGroup(change) : join(connected);

@@ -74,7 +74,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         Scheduler scheduler = host.scheduler();
         opened = host.opened();
         log = NodeLog.of(config.selfNodeId(), config.group(), scheduler);
-        changes = new PendingChanges(entry -> files.isPublished(entry) || files.isPublishable(entry));
+        changes = new PendingChanges(files::isPublished, files::isPublishable);
         announcements = new Announcements(host.events(), host.eventThread(), log);
         files.watchSwitches(announcements::switched);
         owner = new Owner(scheduler, log, this::startWork);

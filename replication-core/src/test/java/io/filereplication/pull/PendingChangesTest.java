@@ -44,7 +44,7 @@ class PendingChangesTest {
     @Test
     void outputThatIsCompactedBeforeItArrivesIsNeverSeen() {
         Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(here::contains);
+        PendingChanges changes = new PendingChanges(file -> false, here::contains);
         FileEntry c = file("c", "rows of a and b", 1);
         FileEntry d = file("d", "rows of c", 2);
         changes.changed(
@@ -66,7 +66,7 @@ class PendingChangesTest {
     @Test
     void changesThatWaitAreOneStepHoweverManyTheyAre() {
         Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(here::contains);
+        PendingChanges changes = new PendingChanges(file -> false, here::contains);
         State first = new State().put(file("slow", "rows", 1)).put(file("latest", "1", 1));
         changes.changed(first);
         FileEntry latest = file("latest", "1", 1);
@@ -93,7 +93,7 @@ class PendingChangesTest {
     @Test
     void aPathMovesAlthoughUnfinishedChangesAreConnectedWithItAllTheTime() {
         Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(here::contains);
+        PendingChanges changes = new PendingChanges(file -> false, here::contains);
         int late = 3;
         int shown = late;
         for (int i = late; i <= 100; i++) {
@@ -115,7 +115,7 @@ class PendingChangesTest {
 
     @Test
     void aRefusedChangeWaitsWithoutTheOthers() {
-        PendingChanges changes = new PendingChanges(file -> true);
+        PendingChanges changes = new PendingChanges(file -> false, file -> true);
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         changes.changed(refused);
         assertThat(changes.next()).isSameAs(refused);
@@ -139,7 +139,7 @@ class PendingChangesTest {
     @Test
     void aChangeDoesNotWaitForARefusedOneThatALaterChangeConnectsWithIt() {
         Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(here::contains);
+        PendingChanges changes = new PendingChanges(file -> false, here::contains);
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         here.addAll(refused.files());
         changes.changed(refused);
@@ -157,7 +157,7 @@ class PendingChangesTest {
     /** Something blocks a file that this node has missed. Meanwhile, an independent change begins and is connected with it. */
     @Test
     void missedChangesCanBeGivenUpUntilTheyAreFinished() {
-        PendingChanges changes = new PendingChanges(file -> true);
+        PendingChanges changes = new PendingChanges(file -> false, file -> true);
         changes.compare();
         State missed = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         changes.compared(changes.comparison(), missed);
@@ -178,7 +178,7 @@ class PendingChangesTest {
     /** A second snapshot is installed while the files are still compared with the first one. */
     @Test
     void aComparisonWithAnOlderManifestIsOfNoUse() {
-        PendingChanges changes = new PendingChanges(file -> true);
+        PendingChanges changes = new PendingChanges(file -> false, file -> true);
         changes.compare();
         long older = changes.comparison();
         changes.compare();
@@ -237,7 +237,7 @@ class PendingChangesTest {
         final Set<FileEntry> here = new HashSet<>();
         final Set<FileEntry> gone = new HashSet<>();
         final Map<FilePath, FileEntry> fetching = new TreeMap<>();
-        final PendingChanges changes = new PendingChanges(here::contains);
+        final PendingChanges changes = new PendingChanges(file -> false, here::contains);
         /** Paths that the filter of this node excludes. They still connect changes. */
         final Set<FilePath> unwanted;
 

@@ -113,6 +113,27 @@ class PullerHotFileTest {
     }
 
     @Test
+    void aFetchedVersionIsDroppedIfItsPathIsDeletedJustBeforeItsSwitch() {
+        replace();
+        duringTheNextFetch(() -> {
+            node.puller.pause();
+            replace();
+        });
+        node.files.hook = call -> {
+            if (call.equals("change")) {
+                node.files.hook = other -> {};
+                node.manifest.delete(PATH);
+                replace();
+            }
+        };
+
+        node.run();
+
+        assertThat(versions).hasSize(3);
+        assertThat(node.switches).isEmpty();
+    }
+
+    @Test
     void aChangeStaysWholeWhileAReplacedVersionTakesItsSpace() {
         try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(8 << 20)).started()) {
             byte[] old = content("x".repeat(5 << 20));
