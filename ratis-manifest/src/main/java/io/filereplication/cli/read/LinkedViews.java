@@ -67,6 +67,10 @@ final class LinkedViews {
     /** Views that were replaced before this time count as replaced at this time, because their numbers come from the wall clock. */
     private final long firstMillis;
 
+    /** The prefix of this command's unfinished views. If it deleted those of a second command, that one would show their remains. */
+    private final String unfinished = "." + VIEW + (10_000_000 + (UUID.randomUUID().hashCode() >>> 8));
+
+    private long requests;
     private long savedMillis = -SAVE_MILLIS;
 
     /** {@code diskBytes} is the size of the disk that has the existing {@code directory}. */
@@ -82,6 +86,13 @@ final class LinkedViews {
         long followed = savedTime();
         this.begunMillis = Math.max(highest, followed) + START_MILLIS;
         this.firstMillis = followed == 0 ? begunMillis : 0;
+        for (long left : numbers("." + VIEW)) {
+            try {
+                Files.move(directory.resolve("." + VIEW + left), next());
+            } catch (IOException e) {
+                // Its command has just finished it, or the next start takes it over.
+            }
+        }
     }
 
     private long savedTime() throws IOException {
@@ -107,7 +118,7 @@ final class LinkedViews {
 
     /** Returns a name for an unfinished view. It is a new one each time, because the node may still work on a request that has failed. */
     Path next() {
-        return directory.resolve("." + VIEW + (UUID.randomUUID().getLeastSignificantBits() >>> 8));
+        return directory.resolve(unfinished + ++requests);
     }
 
     /** The link to the newest view. */
@@ -132,8 +143,8 @@ final class LinkedViews {
 
     /** Deletes unfinished views, and those that were replaced long enough ago, but never the one to which {@code current} points. */
     void deleteExpired() throws IOException {
-        for (long number : numbers("." + VIEW)) {
-            Trees.deleteOldView(directory.resolve("." + VIEW + number), undeletable, warnings);
+        for (long number : numbers(unfinished)) {
+            Trees.deleteOldView(directory.resolve(unfinished + number), undeletable, warnings);
         }
         Path current = Files.isSymbolicLink(current()) ? Files.readSymbolicLink(current()) : current();
         long now = now();

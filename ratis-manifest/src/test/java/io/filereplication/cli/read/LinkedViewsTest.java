@@ -69,6 +69,29 @@ class LinkedViewsTest {
         assertThat(present()).containsExactly(first);
     }
 
+    /** The node goes on linking files into a view that is being deleted, and reports a success. */
+    @Test
+    void aSecondCommandDeletesNoFileOfAViewThatIsBeingLinked() throws Exception {
+        LinkedViews first = views;
+        start();
+        Path next = Files.createDirectory(first.next());
+        Files.writeString(next.resolve("file"), "text");
+
+        views.deleteExpired();
+
+        assertThat(first.makeCurrent(next).resolve("file")).hasContent("text");
+    }
+
+    @Test
+    void theUnfinishedViewOfAnEarlierCommandLosesItsNameBeforeItIsDeleted() throws Exception {
+        Path left = Files.createDirectory(views.next());
+
+        start();
+
+        assertThat(left).doesNotExist();
+        assertThat(present()).isEmpty();
+    }
+
     @Test
     void aViewIsDeletedAnHourAfterTheNextOneWasMade() throws Exception {
         Path first = make();
