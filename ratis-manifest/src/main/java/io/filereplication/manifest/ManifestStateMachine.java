@@ -99,7 +99,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
     /** The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this server. */
     private volatile long reportedIndex = -1;
-    /** False if the user has switched automatic snapshots off. */
+    /** See {@link #relyOnShipping}. */
+    private volatile boolean isShipped;
+    /** False if the user has switched automatic snapshots off, or a member behind a purged log could not get one. */
     private volatile boolean limitsLogBytes;
     /** False if the user has set the number of entries that a purge preserves. */
     private volatile boolean keepsLogOfOlder;
@@ -155,6 +157,11 @@ public final class ManifestStateMachine extends BaseStateMachine {
         manifest.shareWith(inOrderOfPaths);
     }
 
+    /** Says that the plugin transfers the snapshots instead of Ratis. Call this before {@link #initialize}. Not for programs. */
+    public void relyOnShipping() {
+        isShipped = true;
+    }
+
     /** Index of the last snapshot that the leader installed since this process began, or -1. */
     public long installedSnapshotIndex() {
         return installedIndex.get();
@@ -202,7 +209,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
             autoTriggerThreshold = Snapshot.autoTriggerThreshold(properties);
         }
         // An application's properties stay as they are, so the defaults of this group apply where it has set nothing.
-        limitsLogBytes = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, true);
+        boolean isTransferred = isShipped || Log.Appender.installSnapshotEnabled(properties);
+        limitsLogBytes = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, isTransferred);
         keepsLogOfOlder = properties.get(Log.PURGE_PRESERVATION_LOG_NUM_KEY) == null;
         if (properties.get(Snapshot.RETENTION_FILE_NUM_KEY) == null) {
             files.retainTwo();

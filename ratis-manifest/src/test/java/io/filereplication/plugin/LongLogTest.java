@@ -29,6 +29,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The log is purged by its size, and always reaches back to the older snapshot. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
@@ -88,6 +90,31 @@ class LongLogTest {
                             server.server().getProperties()))
                     .isFalse();
         }
+    }
+
+    /** A new member could never catch up with a purged log. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void withoutTheTransferOfRatisOnlyShippedSnapshotsAreTaken(boolean isShipped) throws Exception {
+        RaftProperties properties = member.properties();
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
+        FileReplicationServer.Builder builder =
+                member.builder(RaftGroup.valueOf(id, member.peer())).setProperties(properties);
+        if (isShipped) {
+            builder.configurePlugin(plugin -> plugin.shipSnapshots());
+        }
+        RaftServer.Division division;
+        try (FileReplicationServer server = builder.build()) {
+            server.start();
+            server.files(id).awaitCurrent().get();
+            division = server.server().getDivision(GroupBeside.idOf(id));
+            for (int i = 0; i < 24; i++) {
+                delete(server.files(id), LONG_PATHS);
+            }
+        }
+
+        // The close has waited for a snapshot that was being written.
+        assertThat(snapshots(division)).hasSize(isShipped ? 1 : 0);
     }
 
     @Test
