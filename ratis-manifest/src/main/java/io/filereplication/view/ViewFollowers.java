@@ -289,7 +289,7 @@ public final class ViewFollowers implements ManifestListener {
                 return view != null;
             } catch (StorageException e) {
                 failed(e);
-            } catch (IOException | RuntimeException e) {
+            } catch (IOException | RuntimeException | Error e) {
                 failed(new StorageException("Cannot make a view in " + views + ": " + Reasons.of(e), e));
             }
             return false;
