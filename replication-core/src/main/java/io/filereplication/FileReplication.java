@@ -174,8 +174,8 @@ public interface FileReplication {
      * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
      * replace them, so writers need not pause.
      *
-     * <p>Never write to these files. Deleted files use disk space until you delete the directory. Making the links takes about a second
-     * for 100,000 files. This node goes on publishing files meanwhile.
+     * <p>Never write to these files. Deleted files use disk space until you delete the directory. This node goes on
+     * publishing files while it makes the links.
      *
      * @param directory must not exist yet; outside the storage root, on the same file system
      * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is missing, this

@@ -68,7 +68,8 @@ import org.slf4j.LoggerFactory;
  * }</pre>
  *
  * <p>Build the plugin before the server. Building checks every setting, opens each group's storage, and adds the file server to
- * the parameters. It changes nothing else that the application passes, except settings with which the Raft log is not durable, and TLS: see {@link Builder#setParameters}. Later changes to the properties have no effect on the
+ * the parameters. It also switches off the settings with which the Raft log is not durable, and sets those of {@link Builder#shipSnapshots} and of
+ * {@linkplain Builder#setParameters TLS}. Later changes to the properties have no effect on the
  * plugin. Close the plugin before or after the server.
  *
  * <p>Thread-safe.
