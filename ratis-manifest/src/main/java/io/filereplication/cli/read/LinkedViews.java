@@ -68,7 +68,8 @@ final class LinkedViews {
     private final long firstMillis;
 
     /** The prefix of this command's unfinished views. If it deleted those of a second command, that one would show their remains. */
-    private final String unfinished = "." + VIEW + (10_000_000 + (UUID.randomUUID().hashCode() >>> 8));
+    private final String unfinished =
+            "." + VIEW + (10_000_000 + (UUID.randomUUID().hashCode() >>> 8));
 
     private long requests;
     private long savedMillis = -SAVE_MILLIS;
