@@ -73,7 +73,7 @@ final class BackupCall {
         try {
             Class<?> clients = type("control.ControlClient");
             Class<?> replies = type("control.ControlClient$Replies");
-            Message request = request(Map.of(
+            Message.Builder request = request(Map.of(
                     "directory", target.getParent().toString(),
                     "name", target.getFileName().toString(),
                     "local", isLocal,
@@ -101,7 +101,7 @@ final class BackupCall {
         }
     }
 
-    private static Message request(Map<String, Object> fields) throws ReflectiveOperationException {
+    private static Message.Builder request(Map<String, Object> fields) throws ReflectiveOperationException {
         Message.Builder request = (Message.Builder) type("control.proto.ControlProtocol$RequestProto")
                 .getMethod("newBuilder")
                 .invoke(null);
@@ -109,6 +109,6 @@ final class BackupCall {
         Message.Builder backup = request.newBuilderForField(command);
         fields.forEach(
                 (name, value) -> backup.setField(backup.getDescriptorForType().findFieldByName(name), value));
-        return request.setField(command, backup.build()).build();
+        return request.setField(command, backup.build());
     }
 }
