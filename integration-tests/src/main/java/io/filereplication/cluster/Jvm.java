@@ -1,13 +1,12 @@
 package io.filereplication.cluster;
 
-import java.io.File;
+import io.filereplication.disk.Trees;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.stream.Stream;
 
 /** The command lines of the JVMs that tests start. */
 public final class Jvm {
@@ -18,19 +17,21 @@ public final class Jvm {
     public static final String OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions"
             + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn16m -XX:CompileThresholdScaling=6 -XX:-UsePerfData"
             + " -Dorg.apache.ratis.thirdparty.io.netty.allocator.numDirectArenas=1 -Dorg.apache.ratis.thirdparty.io.netty.allocator.numHeapArenas=1"
-            + " -Dorg.apache.ratis.thirdparty.io.netty.native.workdir=" + nativeLibraries();
+            + " -Djava.io.tmpdir=" + temporaryDirectory();
 
     private Jvm() {}
 
-    /** Netty deletes a native library right after it has unpacked it, unless the process is killed at that moment. This process then does it. */
-    private static Path nativeLibraries() {
+    /** A process that is killed at the wrong moment leaves a native library of Netty, or a link to its socket. This process deletes them when it ends. */
+    private static Path temporaryDirectory() {
         try {
-            Path directory = Files.createTempDirectory("fr-native");
+            Path directory = Files.createTempDirectory("fr");
+            Files.setAttribute(directory, "unix:mode", 01777); // some tests start processes of another user
             Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-                Stream.ofNullable(directory.toFile().listFiles())
-                        .flatMap(Stream::of)
-                        .forEach(File::delete);
-                var unused = directory.toFile().delete();
+                try {
+                    Trees.delete(directory);
+                } catch (IOException e) {
+                    throw new UncheckedIOException(e);
+                }
             }));
             return directory;
         } catch (IOException e) {
