@@ -78,8 +78,15 @@ class ReadmeTest {
                 .map(figure -> "| " + figure.group(1) + " |")
                 .toList();
 
+        List<String> ratios = Pattern.compile("\\| (\\d\\.\\d+)× ")
+                .matcher(table)
+                .results()
+                .map(ratio -> "| " + ratio.group(1) + " (")
+                .toList();
+
         assertThat(figures).hasSize(6);
-        assertThat(Documents.read("docs/performance.md")).contains(figures);
+        assertThat(ratios).hasSize(2);
+        assertThat(Documents.read("docs/performance.md")).contains(figures).contains(ratios);
     }
 
     /** The snippets in the documents also import only these packages. */
