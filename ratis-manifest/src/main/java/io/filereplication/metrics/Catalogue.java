@@ -48,7 +48,10 @@ public final class Catalogue {
             health("log_stalled_seconds", "How long log entries have waited, and none was written", ""),
             health("apply_stalled_seconds", "How long committed entries have waited, and none was applied", ""),
             health("fetch_stalled_seconds", "How long files have been missing, and no byte has arrived", ""),
-            health("publish_stalled_seconds", "How long complete files have waited, and none was published", ""),
+            health(
+                    "publish_stalled_seconds",
+                    "How long complete files or deletes have waited, and none took effect",
+                    ""),
             gauge(
                     "catch_up_completed",
                     "1 if a scan has finished since the process started",

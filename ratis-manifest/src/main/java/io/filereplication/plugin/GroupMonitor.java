@@ -83,6 +83,7 @@ record GroupMonitor(
                 manifest.appliedIndex(),
                 files.puller().caughtUpIndex(),
                 files.puller().stats(),
+                files.puller().switching(),
                 store.isPutting(),
                 raft.ratis().silence());
     }

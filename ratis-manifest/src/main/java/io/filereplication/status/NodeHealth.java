@@ -81,6 +81,7 @@ public final class NodeHealth {
      * @param voters for each voter, the end of the log on its disk. Negative for this node, and unless this node leads and hears the voter
      * @param committed the highest commit index of any member, as far as this node knows
      * @param caughtUp the files up to this index are here
+     * @param switching see {@link io.filereplication.pull.Puller#switching}. The statistics show neither deletes nor the switch of a change
      * @param isPutting true while this node has a put of its own, which reaches no stage before its bytes are on the disk
      * @param silence how long this node has heard of no leader
      */
@@ -91,6 +92,7 @@ public final class NodeHealth {
             long applied,
             long caughtUp,
             PullerStats pulls,
+            long switching,
             boolean isPutting,
             Duration silence) {}
 
@@ -118,20 +120,20 @@ public final class NodeHealth {
             update("log", now.flushed(), isWriting || isOutrun || isLogStuck() || now.committed() > now.flushed());
             update("apply", now.applied(), Math.min(now.flushed(), now.committed()) > now.applied());
             update("fetch", pulls.get(PullNumber.PULLED_BYTES) + published, pulls.get(PullNumber.MISSING) > complete);
-            update("publish", published, complete > 0);
+            int unpublished = update("publish", published + now.switching(), complete > 0 || now.switching() > 0);
             probes.update(passedProbes, probed != null);
             // The finding outlasts the leadership, until the log advances.
             outrun.update(now.flushed(), isOutrun || isLogStuck());
-            long missingMillis = pulls.get(PullNumber.OLDEST_MISSING_AGE_MS);
+            long missing = Math.max(unpublished, pulls.get(PullNumber.OLDEST_MISSING_AGE_MS) / 1_000);
             staleSeconds = Math.max(
-                    Math.max(secondsBehind(now), missingMillis / 1_000),
+                    Math.max(secondsBehind(now), missing),
                     follows ? 0 : now.silence().toSeconds());
         }
     }
 
-    private void update(String stage, long position, boolean hasWork) {
-        stages.computeIfAbsent(stage, first -> new Stall()).update(position, hasWork);
+    private int update(String stage, long position, boolean hasWork) {
         needsProbe |= hasWork;
+        return stages.computeIfAbsent(stage, first -> new Stall()).update(position, hasWork);
     }
 
     private long secondsBehind(Sample now) {

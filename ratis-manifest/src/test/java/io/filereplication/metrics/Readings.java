@@ -89,7 +89,7 @@ final class Readings {
     private Map<String, Long> health() {
         NodeHealth health = new NodeHealth(() -> true, () -> Duration.ZERO, () -> 0);
         health.update(new NodeHealth.Sample(
-                0, List.of(), 0, 0, 0, new Readings(0, peer).fill(PullerStats.class), false, Duration.ZERO));
+                0, List.of(), 0, 0, 0, new Readings(0, peer).fill(PullerStats.class), 0, false, Duration.ZERO));
         Map<String, Long> numbers = new TreeMap<>(health.statistics());
         numbers.remove("writes_failing");
         numbers.replaceAll((name, zero) -> next.getAndIncrement());

@@ -66,7 +66,15 @@ final class DiskProbeTest {
         for (int second = 0; second < 10; second++) {
             index += entries;
             health.update(new NodeHealth.Sample(
-                    index, List.of(), index, index, index, new PullerStats(Map.of(), Map.of()), false, Duration.ZERO));
+                    index,
+                    List.of(),
+                    index,
+                    index,
+                    index,
+                    new PullerStats(Map.of(), Map.of()),
+                    0,
+                    false,
+                    Duration.ZERO));
             if (second % 5 == 0) {
                 probe.probe();
             }

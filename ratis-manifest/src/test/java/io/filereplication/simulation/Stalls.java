@@ -198,6 +198,7 @@ final class Stalls {
                         life.manifest().appliedIndex(),
                         puller.caughtUpIndex(),
                         puller.stats(),
+                        puller.switching(),
                         life.files().isPutting(),
                         Duration.ZERO));
                 puller.followsLog(health.isFit());

@@ -25,6 +25,7 @@ final class NodeHealthTest {
     private long committed = 5;
     private long applied = 5;
     private long caughtUp = 5;
+    private long switching;
     private boolean isPutting;
     private Duration silence = Duration.ZERO;
     private final NodeHealth health = new NodeHealth(() -> followsLog, () -> Duration.ZERO, () -> nanos);
@@ -39,6 +40,7 @@ final class NodeHealthTest {
                     applied,
                     caughtUp,
                     new PullerStats(pulls, Map.of()),
+                    switching,
                     isPutting,
                     silence));
         }
@@ -212,6 +214,21 @@ final class NodeHealthTest {
                 .containsEntry("publish_stalled_seconds", 10L);
         assertThat(number("stale_seconds")).isEqualTo(44);
         assertThat(health.isFit()).as("stalls can hit all members at once").isTrue();
+    }
+
+    @Test
+    void aDeleteThatHangsStallsPublishingAndMakesTheFilesStale() {
+        switching = 1;
+        pass(11);
+        assertThat(health.statistics())
+                .containsEntry("publish_stalled_seconds", 10L)
+                .containsEntry("stale_seconds", 10L);
+
+        switching = 2;
+        pass(1);
+        assertThat(health.statistics())
+                .containsEntry("publish_stalled_seconds", 0L)
+                .containsEntry("stale_seconds", 0L);
     }
 
     @Test

@@ -138,11 +138,13 @@ final class Owner {
     /** A kind of work that has one worker at most. */
     final class Slot {
         private boolean isBusy;
+        private long jobs;
 
         /** Starts the job unless the last one still runs. The end of a job is an event, so the caller gets to decide again. */
         void start(ActiveThreads.Body job) {
             if (!isBusy) {
                 isBusy = true;
+                jobs++;
                 work(() -> {
                     try {
                         job.run();
@@ -155,6 +157,11 @@ final class Owner {
 
         boolean isBusy() {
             return isBusy;
+        }
+
+        /** The number of the running job, from 1, or 0 if none runs. */
+        long job() {
+            return isBusy ? jobs : 0;
         }
     }
 }

@@ -451,6 +451,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }));
     }
 
+    /** Returns 0 unless files are being published or removed, and otherwise a number that changes with each such step. Not for programs. */
+    public long switching() {
+        return owner.read(() -> pulls.publishing.job() + removals.slot.job());
+    }
+
     /** Up to {@code limit} versions that no member has, according to a response from every member. */
     public List<FileVersion> unavailable(int limit) {
         return owner.read(() -> pulls.all()

@@ -98,7 +98,7 @@ final class Pulls {
     /** The versions whose pulls {@linkplain Pull#hasBegun have begun}. The apply thread reads this. */
     private final Set<Lsn> begun = ConcurrentHashMap.newKeySet();
 
-    private final Owner.Slot publishing;
+    final Owner.Slot publishing;
     /** True from the start of a worker until it takes its job. */
     private boolean isWorkerComing;
 

@@ -27,7 +27,7 @@ final class Removals {
     private final PullParts parts;
     private final Owner owner;
     private final ScanSchedule scans;
-    private final Owner.Slot slot;
+    final Owner.Slot slot;
     private final Set<FilePath> waiting = new LinkedHashSet<>();
 
     Removals(PullParts parts, ScanSchedule scans) {

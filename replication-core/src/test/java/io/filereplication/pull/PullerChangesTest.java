@@ -82,6 +82,23 @@ class PullerChangesTest {
     }
 
     @Test
+    void theSwitchOfAChangeAndARemovalCountAsWork() {
+        List<Long> seen = new ArrayList<>();
+        node.files.hook = method -> {
+            if (method.equals("change") || method.equals("remove")) {
+                seen.add(node.puller.switching());
+            }
+        };
+
+        change("rows", List.of(INDEX, LATEST));
+        node.manifest.delete(INDEX);
+        node.run();
+
+        assertThat(seen).hasSize(2).doesNotContain(0L);
+        assertThat(node.puller.switching()).isZero();
+    }
+
+    @Test
     void theOldFilesStayUntilAllNewOnesAreWhole() {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
