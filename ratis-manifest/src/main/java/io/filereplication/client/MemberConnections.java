@@ -7,11 +7,14 @@ import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.ClientChannel;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeoutException;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.client.RaftClientRpc;
@@ -20,6 +23,7 @@ import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcUtil;
 import org.apache.ratis.proto.RaftProtos.RaftClientReplyProto;
+import org.apache.ratis.proto.RaftProtos.RaftClientRequestProto;
 import org.apache.ratis.proto.grpc.RaftClientProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
@@ -28,19 +32,20 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
+import org.apache.ratis.thirdparty.io.grpc.ClientCall;
 import org.apache.ratis.thirdparty.io.grpc.ConnectivityState;
 import org.apache.ratis.thirdparty.io.grpc.Context;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.Status;
-import org.apache.ratis.thirdparty.io.grpc.stub.ClientCalls;
-import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The connections of a server to the Raft ports of other servers: one for each, whatever the number of groups. Not for programs.
  *
- * <p>Each request has a gRPC stream of its own, so its error or timeout affects no other request. After timeouts, a connection is replaced at
+ * <p>A gRPC stream carries one request at a time, so an error or a timeout affects no other request. It then serves a later request, because a
+ * new stream costs more than a small request. After timeouts, a connection is replaced at
  * growing intervals, because a TLS handshake on a starved machine takes longer than a request may. Requests on the old connection may finish.
  *
  * <p>Thread-safe. The first request to a server may read TLS files, and other requests wait for that.
@@ -50,6 +55,8 @@ public final class MemberConnections implements AutoCloseable {
     private static final Backoff SILENCE = new Backoff(Duration.ofSeconds(3), Duration.ofSeconds(12));
     /** Longer than the intervals at which a group polls its members. */
     static final Duration MAX_UNUSED = Duration.ofMinutes(1);
+
+    private static final int MAX_IDLE_STREAMS = 8;
 
     private final RaftProperties properties;
     private final Parameters parameters;
@@ -117,6 +124,7 @@ public final class MemberConnections implements AutoCloseable {
         // Guarded by this object.
         private Duration silence = SILENCE.after(Duration.ZERO);
         private long silentSinceNanos = time.nanoTime();
+        private Queue<RequestStream> idle = new ArrayDeque<>();
 
         Connection(RaftPeer peer) {
             client = RaftClient.newBuilder()
@@ -124,7 +132,12 @@ public final class MemberConnections implements AutoCloseable {
                     .setProperties(properties)
                     .setParameters(parameters)
                     .build();
-            channel = ClientChannel.of(client.getClientRpc(), peer.getId());
+            try {
+                channel = ClientChannel.of(client.getClientRpc(), peer.getId());
+            } catch (RuntimeException e) {
+                Closer.closeQuietly(client);
+                throw e;
+            }
         }
 
         CompletableFuture<RaftClientReply> send(RaftClientRequest request) {
@@ -135,15 +148,37 @@ public final class MemberConnections implements AutoCloseable {
             if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
                 channel.enterIdle();
             }
-            Reply reply = new Reply(channel);
-            // A request that an interceptor sends must not be cancelled with the intercepted call.
-            Context.ROOT.run(() -> ClientCalls.asyncUnaryCall(
-                    channel.newCall(
-                            RaftClientProtocolServiceGrpc.getUnorderedMethod(),
-                            CallOptions.DEFAULT.withDeadlineAfter(timeout.getDuration(), timeout.getUnit())),
-                    ClientProtoUtils.toRaftClientRequestProto(request),
-                    reply));
-            return reply.future.thenApply(ClientProtoUtils::toRaftClientReply);
+            RequestStream stream = takeIdle();
+            return (stream == null ? new RequestStream(channel, idleStreams()) : stream)
+                    .send(ClientProtoUtils.toRaftClientRequestProto(request))
+                    .thenApply(ClientProtoUtils::toRaftClientReply);
+        }
+
+        private synchronized @Nullable RequestStream takeIdle() {
+            return idle.poll();
+        }
+
+        private synchronized Queue<RequestStream> idleStreams() {
+            return idle;
+        }
+
+        /** Returns false if the stream is not needed, or is older than the last {@link #endStreams}. */
+        private synchronized boolean keep(RequestStream stream) {
+            return stream.home == idle && idle.size() < MAX_IDLE_STREAMS && idle.add(stream);
+        }
+
+        private synchronized void forget(RequestStream stream) {
+            idle.remove(stream);
+        }
+
+        /** Ends the idle streams now, and the others after their replies. A stream would stay on a connection that was replaced. */
+        private void endStreams() {
+            Queue<RequestStream> ending;
+            synchronized (this) {
+                ending = idle;
+                idle = new ArrayDeque<>();
+            }
+            ending.forEach(RequestStream::end);
         }
 
         private CompletableFuture<RaftClientReply> sendOnWorker(RaftClientRequest request) {
@@ -177,44 +212,80 @@ public final class MemberConnections implements AutoCloseable {
         }
 
         void close() {
+            endStreams();
             if (channel != null) {
                 channel.shutdownNow(); // Ratis would wait for the requests to a peer that hangs
             }
             Closer.closeQuietly(client);
         }
 
-        private final class Reply implements StreamObserver<RaftClientReplyProto> {
-            private final CompletableFuture<RaftClientReplyProto> future = new CompletableFuture<>();
+        private final class RequestStream extends ClientCall.Listener<RaftClientReplyProto> {
             private final ManagedChannel sentOn;
+            private final Queue<RequestStream> home;
+            private final ClientCall<RaftClientRequestProto, RaftClientReplyProto> call;
 
-            Reply(ManagedChannel sentOn) {
+            /** The reply to the present request, or to the next one. */
+            private volatile CompletableFuture<RaftClientReplyProto> reply = new CompletableFuture<>();
+
+            RequestStream(ManagedChannel sentOn, Queue<RequestStream> home) {
                 this.sentOn = sentOn;
-            }
-
-            @Override
-            public void onNext(RaftClientReplyProto reply) {
-                heard();
-                future.complete(reply);
-            }
-
-            @Override
-            public void onError(Throwable failure) {
-                if (Status.fromThrowable(failure).getCode() != Status.Code.DEADLINE_EXCEEDED) {
-                    heard();
-                    future.completeExceptionally(GrpcUtil.unwrapIOException(failure));
-                    return;
+                this.home = home;
+                // A request that an interceptor sends must not be cancelled with the intercepted call.
+                Context outer = Context.ROOT.attach();
+                try {
+                    call = sentOn.newCall(RaftClientProtocolServiceGrpc.getUnorderedMethod(), CallOptions.DEFAULT);
+                } finally {
+                    Context.ROOT.detach(outer);
                 }
+                call.start(this, new Metadata());
+            }
+
+            CompletableFuture<RaftClientReplyProto> send(RaftClientRequestProto request) {
+                CompletableFuture<RaftClientReplyProto> awaited = reply;
+                synchronized (this) {
+                    call.request(1);
+                    call.sendMessage(request);
+                }
+                return awaited.orTimeout(timeout.getDuration(), timeout.getUnit())
+                        .exceptionallyCompose(failure -> CompletableFuture.failedFuture(
+                                failure instanceof TimeoutException ? timedOut() : failure));
+            }
+
+            private TimeoutIOException timedOut() {
+                synchronized (this) {
+                    call.cancel("no reply", null);
+                }
+                endStreams();
                 if (isSilent()) {
                     sentOn.enterIdle();
                 }
-                future.completeExceptionally(new TimeoutIOException("no reply within the timeout of " + timeout));
+                return new TimeoutIOException("no reply within the timeout of " + timeout);
+            }
+
+            synchronized void end() {
+                call.halfClose();
             }
 
             @Override
-            public void onCompleted() {
-                if (!future.isDone()) {
-                    future.completeExceptionally(new IOException("the connection was closed"));
+            public void onMessage(RaftClientReplyProto message) {
+                heard();
+                CompletableFuture<RaftClientReplyProto> awaited = reply;
+                reply = new CompletableFuture<>();
+                if (awaited.complete(message) && !keep(this)) {
+                    end();
                 }
+            }
+
+            @Override
+            public void onClose(Status status, Metadata trailers) {
+                forget(this);
+                if (!reply.isDone()) { // otherwise a timeout has cancelled the call
+                    heard();
+                }
+                reply.completeExceptionally(
+                        status.isOk()
+                                ? new IOException("the connection was closed")
+                                : GrpcUtil.unwrapIOException(status.asRuntimeException(trailers)));
             }
         }
     }

@@ -13,16 +13,20 @@ import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.server.GrpcServices;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
@@ -39,6 +43,11 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.Context;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -60,6 +69,7 @@ class MemberConnectionsTest {
     private final Closer closer = new Closer("test");
     private final CompletableFuture<Void> hasWaitingRequest = new CompletableFuture<>();
     private final CompletableFuture<Message> lateReply = new CompletableFuture<>();
+    private final AtomicInteger streams = new AtomicInteger();
     private volatile long nanos;
 
     @AfterEach
@@ -79,7 +89,40 @@ class MemberConnectionsTest {
                 .hasCauseInstanceOf(GroupMismatchException.class);
 
         lateReply.complete(Message.valueOf("late"));
-        assertThat(waiting.get().getMessage().getContent().toStringUtf8()).isEqualTo("late");
+        assertThat(text(waiting)).isEqualTo("late");
+    }
+
+    @Test
+    void aStreamServesLaterRequestsUntilItFails() throws Exception {
+        startServer();
+        MemberConnections connections = connections(LONG_MILLIS);
+        for (int i = 0; i < 200; i++) {
+            if (i % 50 == 25) {
+                assertThatThrownBy(send(connections, RaftGroupId.randomId(), "now")::get)
+                        .hasCauseInstanceOf(GroupMismatchException.class);
+            }
+            assertThat(text(send(connections, GROUP, "n" + i))).isEqualTo("n" + i);
+        }
+
+        // A request may be sent before the stream of the last one is free.
+        assertThat(streams).hasValueBetween(5, 100);
+    }
+
+    @Test
+    void aLateReplyReachesNoOtherRequest() throws Exception {
+        startServer();
+        MemberConnections connections = connections(500);
+        await().atMost(Duration.ofMillis(LONG_MILLIS)).until(() -> {
+            assertThatThrownBy(send(connections, GROUP, "wait")::get).hasRootCauseInstanceOf(TimeoutIOException.class);
+            return hasWaitingRequest.isDone();
+        });
+
+        lateReply.complete(Message.valueOf("late"));
+
+        String reply = await().atMost(Duration.ofMillis(LONG_MILLIS))
+                .ignoreException(ExecutionException.class)
+                .until(() -> text(send(connections, GROUP, "now")), any -> true);
+        assertThat(reply).isEqualTo("now");
     }
 
     /** Otherwise the first {@code status} after the restart of a member would report that the member does not reply. */
@@ -157,6 +200,10 @@ class MemberConnectionsTest {
                 .hasRootCauseInstanceOf(TimeoutIOException.class);
     }
 
+    private static String text(CompletableFuture<RaftClientReply> reply) throws Exception {
+        return reply.get().getMessage().getContent().toStringUtf8();
+    }
+
     private ServerSocket listen() throws IOException {
         ServerSocket socket = closer.add(new ServerSocket(port, 5, InetAddress.getLoopbackAddress()));
         socket.setSoTimeout(LONG_MILLIS);
@@ -190,10 +237,25 @@ class MemberConnectionsTest {
         GrpcConfigKeys.Server.setPort(properties, port);
         NettyConfigKeys.Server.setHost(properties, "127.0.0.1");
         NettyConfigKeys.Server.setPort(properties, port);
+        Parameters parameters = new Parameters();
+        GrpcConfigKeys.Server.setServicesCustomizer(parameters, new GrpcServices.Customizer() {
+            @Override
+            public NettyServerBuilder customize(NettyServerBuilder builder, EnumSet<GrpcServices.Type> types) {
+                return builder.intercept(new ServerInterceptor() {
+                    @Override
+                    public <Q, R> ServerCall.Listener<Q> interceptCall(
+                            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+                        streams.incrementAndGet();
+                        return next.startCall(call, headers);
+                    }
+                });
+            }
+        });
         RaftServer server = closer.add(RaftServer.newBuilder()
                 .setServerId(peer.getId())
                 .setGroup(RaftGroup.valueOf(GROUP, peer))
                 .setProperties(properties)
+                .setParameters(parameters)
                 .setStateMachine(new BaseStateMachine() {
                     @Override
                     public CompletableFuture<Message> queryStale(Message request, long minIndex) {
