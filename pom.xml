@@ -761,7 +761,7 @@
       </build>
     </profile>
     <profile>
-      <!-- Also builds jars with sources and Javadoc. CONTRIBUTING.md has the command. -->
+      <!-- Also builds jars with sources and Javadoc. docs/internals/releases.md has the command. -->
       <id>release</id>
       <build>
         <plugins>

@@ -150,7 +150,7 @@
       </properties>
     </profile>
     <profile>
-      <!-- mvn -B -ntp -q -Pdemo verify. CONTRIBUTING.md has the commands for the campaigns, which use the same profile. -->
+      <!-- mvn -B -ntp -q -Pdemo verify. docs/internals/campaigns.md has the commands for the campaigns, which use the same profile. -->
       <id>demo</id>
       <properties>
         <demo.class>Demo</demo.class>
@@ -183,7 +183,7 @@
       </build>
     </profile>
     <profile>
-      <!-- Runs nodes of a released build beside nodes of this one. CONTRIBUTING.md has the command. -->
+      <!-- Runs nodes of a released build beside nodes of this one. docs/internals/releases.md has the command. -->
       <id>mixed</id>
       <properties>
         <released.commit>41f6ac2</released.commit>
@@ -225,7 +225,7 @@
       </build>
     </profile>
     <profile>
-      <!-- Many rounds of SnapshotCampaignIT. CONTRIBUTING.md has the command. -->
+      <!-- Many rounds of SnapshotCampaignIT. docs/internals/campaigns.md has the command. -->
       <id>snapshots</id>
       <properties>
         <snapshots.rounds>200</snapshots.rounds>
@@ -247,7 +247,7 @@
       </build>
     </profile>
     <profile>
-      <!-- Many seeds of OperatorCampaignIT. CONTRIBUTING.md has the command. -->
+      <!-- Many seeds of OperatorCampaignIT. docs/internals/campaigns.md has the command. -->
       <id>campaign</id>
       <properties>
         <campaign.minutes>60</campaign.minutes>
@@ -290,7 +290,7 @@
       </build>
     </profile>
     <profile>
-      <!-- Many seeds of ModelIT. CONTRIBUTING.md has the command. -->
+      <!-- Many seeds of ModelIT. docs/internals/campaigns.md has the command. -->
       <id>model</id>
       <properties>
         <model.minutes>60</model.minutes>
@@ -312,7 +312,7 @@
       </build>
     </profile>
     <profile>
-      <!-- Runs S3ClientsIT. CONTRIBUTING.md has the command. -->
+      <!-- Runs S3ClientsIT. docs/internals/campaigns.md has the command. -->
       <id>s3-clients</id>
       <properties>
         <hadoop.version>3.5.0</hadoop.version>

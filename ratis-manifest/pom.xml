@@ -273,9 +273,9 @@
         <executions>
           <execution>
             <!-- Programs that were written against a released build must keep working. So a new method of an interface has a default:
-                 programs implement ManifestListener, and fake FileReplication, FileChange and OpenFile. CONTRIBUTING.md has all rules.
+                 programs implement ManifestListener, and fake FileReplication, FileChange and OpenFile. docs/internals/releases.md has all rules.
                  Maven prints the id with a failure. Use no postAnalysisScript: japicmp's Groovy cannot read the classes of a new JDK. -->
-            <id>released-api-see-CONTRIBUTING.md</id>
+            <id>released-api-see-releases.md</id>
             <phase>package</phase>
             <goals>
               <goal>cmp</goal>

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Writes the directories of three servers whose file group runs beside an application's group, with a released command-line jar, for
-# StoredDataTest. CONTRIBUTING.md has the command.
+# StoredDataTest. docs/internals/releases.md has the command.
 #   write-stored-application.sh JAR ARCHIVE
 # Both groups have snapshots and an open log segment. The file group has published files, and a replaced and a deleted one in the trash.
 set -euo pipefail

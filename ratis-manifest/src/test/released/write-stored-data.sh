@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Writes the directories of three nodes with a released command-line jar, for StoredDataTest. CONTRIBUTING.md has the command.
+# Writes the directories of three nodes with a released command-line jar, for StoredDataTest. docs/internals/releases.md has the command.
 #   write-stored-data.sh JAR ARCHIVE
 # The archive has published, replaced, deleted, foreign and half received files, a file that was never registered, several writer
 # sessions, two snapshots with their lists, an open log segment, a node that made its own id, S3 objects and markers, a completed

@@ -34,7 +34,7 @@ class PublishedJarsIT {
         }
     }
 
-    /** Only the profile "release" builds these jars. CONTRIBUTING.md has the command. */
+    /** Only the profile "release" builds these jars. docs/internals/releases.md has the command. */
     @ParameterizedTest
     @CsvSource({
         "replication-core, io/filereplication/pull/Puller",
@@ -77,7 +77,7 @@ class PublishedJarsIT {
         }
     }
 
-    /** A fixed time makes builds reproducible. CONTRIBUTING.md has the command that compares two builds. */
+    /** A fixed time makes builds reproducible. docs/internals/releases.md has the command that compares two builds. */
     @ParameterizedTest
     @CsvSource({"replication-core, .jar", "ratis-manifest, .jar", "ratis-manifest, -cli.jar"})
     void everyEntryOfAJarHasTheOneTimeThatTheProjectGives(String module, String suffix) throws Exception {

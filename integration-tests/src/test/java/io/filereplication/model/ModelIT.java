@@ -23,7 +23,7 @@ import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the steps of seeds against the model, and shrinks a sequence that fails. CONTRIBUTING.md has the command for the long form. */
+/** Runs the steps of seeds against the model, and shrinks a sequence that fails. docs/internals/campaigns.md has the command for the long form. */
 @Tag("slow")
 class ModelIT {
     private static final String MINUTES = "model.minutes";

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The two forms of the campaign. CONTRIBUTING.md has the command for the long one. */
+/** The two forms of the campaign. docs/internals/campaigns.md has the command for the long one. */
 @Tag("slow")
 class OperatorCampaignIT {
     private static final String MINUTES = "campaign.minutes";

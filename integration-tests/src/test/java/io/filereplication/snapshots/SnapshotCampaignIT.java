@@ -17,7 +17,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * Members go away until they need a snapshot, are killed while they install it, and the leader changes meanwhile. After each round, all members have
- * every acknowledged write and no other one. CONTRIBUTING.md has the command for many rounds.
+ * every acknowledged write and no other one. docs/internals/campaigns.md has the command for many rounds.
  */
 @Tag("slow")
 class SnapshotCampaignIT {

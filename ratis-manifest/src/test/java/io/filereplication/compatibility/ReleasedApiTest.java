@@ -27,7 +27,7 @@ class ReleasedApiTest {
 
         assertThat(gone)
                 .as(
-                        "Programs use these types. Keep them, and the methods that return them. CONTRIBUTING.md, 'Backward compatibility', has the rules")
+                        "Programs use these types. Keep them, and the methods that return them. docs/internals/releases.md, 'Backward compatibility', has the rules")
                 .isEmpty();
         if (ReleasedList.isUpdate()) {
             present.write(released);

@@ -32,7 +32,7 @@ public final class ReleasedList {
         assertThat(missing)
                 .as(
                         "Programs, scripts or dashboards use these lines of %s, which have changed or are gone. Keep the old name and"
-                                + " meaning, and add the new one beside it. CONTRIBUTING.md, 'Backward compatibility', has the rules",
+                                + " meaning, and add the new one beside it. docs/internals/releases.md, 'Backward compatibility', has the rules",
                         name)
                 .isEmpty();
         if (isUpdate()) {

@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Members behind links relay a large file. All times are virtual. CONTRIBUTING.md has the command for more seeds. */
+/** Members behind links relay a large file. All times are virtual. docs/internals/campaigns.md has the command for more seeds. */
 @Tag("slow")
 final class FailingRelaysTest {
     @BeforeAll
