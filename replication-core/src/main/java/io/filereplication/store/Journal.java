@@ -158,29 +158,36 @@ final class Journal implements AutoCloseable {
      */
     static Journal open(Disk disk, GroupId group, NodeLog log) throws StorageException {
         Journal journal = new Journal(disk, group, log);
-        boolean opened = false;
         try {
-            journal.open();
-            opened = true;
-            return journal;
-        } finally {
-            if (!opened) {
-                journal.close();
+            if (journal.load()) {
+                journal.resume();
+            } else {
+                journal.renew();
             }
+            return journal;
+        } catch (Throwable e) {
+            journal.close();
+            throw e;
         }
     }
 
-    private void open() throws StorageException {
+    /** Reads like {@link #open}, but changes nothing on the disk. The result is only for queries, and needs no closing. */
+    static Journal inspect(Disk disk, GroupId group, NodeLog log) throws StorageException {
+        Journal journal = new Journal(disk, group, log);
+        var unused = journal.load();
+        return journal;
+    }
+
+    /** Reads the newest complete journal. If there is none, reads what is left of the newest one, and returns false. */
+    private boolean load() throws StorageException {
         List<Long> numbers = numbers();
-        boolean complete = false;
         for (long found : numbers) {
             // A crash may have left the newest journal incomplete.
             if (read(found)) {
-                complete = true;
-                break;
+                return true;
             }
         }
-        if (!complete && !numbers.isEmpty()) {
+        if (!numbers.isEmpty()) {
             read(numbers.get(0));
             number = numbers.get(0);
             // If the first journal was never completed, nothing was published yet.
@@ -191,10 +198,11 @@ final class Journal implements AutoCloseable {
                         "the journal is damaged: this node hashes each file before using it, and leaves unregistered files in place");
             }
         }
-        if (!complete) {
-            renew();
-            return;
-        }
+        return false;
+    }
+
+    /** Makes the loaded journal durable, so that records can be appended. */
+    private void resume() throws StorageException {
         rewriteRecords();
         disk.sync(nameOf(number));
         disk.sync(Names.OWN);
