@@ -42,7 +42,6 @@ final class Publisher {
     private final ManifestView manifest;
     private final Journal journal;
     private final KeptFiles kept;
-    private final ForeignFiles foreign;
     private final Contents contents;
     private final Reuse reuse;
     private final Leftovers leftovers;
@@ -58,7 +57,6 @@ final class Publisher {
         this.manifest = parts.manifest();
         this.journal = parts.journal();
         this.kept = parts.kept();
-        this.foreign = parts.foreign();
         this.log = parts.log();
         this.switching = parts.switching();
         this.contents = contents;
@@ -391,7 +389,7 @@ final class Publisher {
         for (FileEntry deleted : versions) {
             // The first hash tells which version can match.
             if (leftovers.mayBe(deleted, seen)
-                    && !foreign.isOther(path, deleted.sha256(), seen.stamp())
+                    && !parts.foreign().isOther(path, deleted.sha256(), seen.stamp())
                     && contents.verify(deleted, 0) == Presence.HERE) {
                 return;
             }
@@ -420,7 +418,7 @@ final class Publisher {
             return true;
         }
         boolean isOther = !registered.hasContentOf(known.entry())
-                || foreign.isOther(known.path(), registered.sha256(), known.stamp());
+                || parts.foreign().isOther(known.path(), registered.sha256(), known.stamp());
         // A wanted new content replaces this copy by a rename. Until then, this copy may be the last one.
         return isOther && !parts.host().wanted().wants(registered);
     }
@@ -506,7 +504,7 @@ final class Publisher {
         }
 
         private @Nullable FileStamp placedStamp() throws StorageException {
-            FileStamp placed = foreign.stampOf(entry);
+            FileStamp placed = parts.foreign().stampOf(entry);
             Seen seen = placed == null ? null : disk.stat(entry.path().value());
             return seen != null && seen.stamp().equals(placed) ? placed : null;
         }

@@ -9,7 +9,6 @@ import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
-import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileHasher;
@@ -47,8 +46,6 @@ final class Puts {
     private final int maxPuts;
     private final Disk disk;
     private final KeptFiles kept;
-    private final DigestStore digests;
-    private final Collector collector;
     private final ForeignFiles foreign;
     private final FileHasher hasher;
     private final NodeLog log;
@@ -67,8 +64,6 @@ final class Puts {
         this.maxPuts = maxPuts;
         this.disk = parts.disk();
         this.kept = parts.kept();
-        this.digests = parts.digests();
-        this.collector = parts.collector();
         this.foreign = parts.foreign();
         this.hasher = parts.hasher();
         this.log = parts.log();
@@ -177,7 +172,7 @@ final class Puts {
             }
             try {
                 PrefixDigests known =
-                        digests.find(file.entry().sha256(), file.entry().sizeBytes());
+                        parts.digests().find(file.entry().sha256(), file.entry().sizeBytes());
                 return known != null && known.upTo(hasher.position()).equals(hasher.digestSoFar());
             } catch (StorageException e) {
                 LOG.debug("Cannot compare the put of {} with the published file", path, e);
@@ -412,7 +407,7 @@ final class Puts {
                 closed = true;
             }
             puts.decrementAndGet();
-            collector.release(file);
+            parts.collector().release(file);
         }
     }
 

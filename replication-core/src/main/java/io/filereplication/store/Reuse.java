@@ -181,17 +181,13 @@ final class Reuse {
      */
     @Nullable
     Kept link(FileEntry entry) throws StorageException {
-        return link(whole(entry), entry.path(), Sharing.UNDECIDED);
+        return link(whole(entry), entry.path(), Sharing.UNDECIDED, this::isRegistered);
     }
 
     /** Like {@link #link(FileEntry)}, but links the file of {@code source}. It is {@link Sharing#CLAIMED} if the source loses its path. */
     @Nullable
     Kept link(FileEntry source, FilePath target, Sharing sharing) throws StorageException {
-        return link(new Part(source.sha256(), source.sizeBytes(), source.path()), target, sharing);
-    }
-
-    private @Nullable Kept link(Part content, FilePath path, Sharing sharing) throws StorageException {
-        return link(content, path, sharing, this::isRegistered);
+        return link(new Part(source.sha256(), source.sizeBytes(), source.path()), target, sharing, this::isRegistered);
     }
 
     /** Nothing reads other kept files, so they may have been damaged long ago. */

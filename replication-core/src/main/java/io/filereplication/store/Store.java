@@ -79,7 +79,9 @@ public final class Store implements LocalFiles {
 
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
-    private final StoreParts parts;
+    /** Tests inspect the parts. */
+    final StoreParts parts;
+
     private final Disk disk;
     private final ManifestView manifest;
     private final Journal journal;
@@ -565,7 +567,7 @@ public final class Store implements LocalFiles {
     public List<Long> hold(List<FileEntry> files, boolean mayLink) throws StorageException {
         List<Long> rounds = new ArrayList<>(files.size());
         for (FileEntry file : files) {
-            long round = promise(file);
+            long round = kept.promise(Names.of(file));
             if (round < 0) {
                 round = promisePublished(file);
             }
@@ -609,16 +611,12 @@ public final class Store implements LocalFiles {
     private long linkAndPromise(FileEntry entry) throws StorageException {
         Kept linked = reuse.link(entry);
         try {
-            return promise(entry);
+            return kept.promise(Names.of(entry));
         } finally {
             if (linked != null) {
                 kept.release(linked);
             }
         }
-    }
-
-    private long promise(FileEntry entry) throws StorageException {
-        return kept.promise(Names.of(entry));
     }
 
     @Override
@@ -872,22 +870,6 @@ public final class Store implements LocalFiles {
     @Override
     public @Nullable PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
         return puts.keepToCopy(source, target);
-    }
-
-    // For tests.
-
-    /** The applied index of the manifest when the last record was written. */
-    long appliedIndex() {
-        return journal.appliedIndex();
-    }
-
-    void renewJournal() throws StorageException {
-        switching.lock();
-        try {
-            journal.renew();
-        } finally {
-            switching.unlock();
-        }
     }
 
     // Scrub.

@@ -477,7 +477,7 @@ final class Switch {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
             // After the first run of the switch, a put may have brought a better copy, and promised it.
-            Kept.Trust trust = isRepeated && hasKept(keptName) ? Kept.Trust.DOUBTED : file.trust();
+            Kept.Trust trust = isRepeated && kept.get(keptName) != null ? Kept.Trust.DOUBTED : file.trust();
             try {
                 copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), trust));
             } catch (StorageException e) {
@@ -496,11 +496,6 @@ final class Switch {
             }
         }
         kept.sync();
-    }
-
-    private boolean hasKept(String name) {
-        Kept file = kept.get(name);
-        return file != null && file.hasFile();
     }
 
     // Steps 3 and 4.

@@ -543,7 +543,7 @@ final class ReuseTest {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void noCrashLosesAPromiseOrLetsTwoPathsShareAnInode(boolean isMove) throws Exception {
-        store.renewJournal();
+        store.parts.journal().renew();
         assertThat(hold(B)).isTrue();
         disk.settle();
         List<MemoryDisk> crashes = new ArrayList<>();

@@ -843,7 +843,7 @@ final class StoreTest {
         store.close();
         disk = disk.kill();
         start();
-        store.renewJournal();
+        store.parts.journal().renew();
         fixture.manifest.round(9);
         store.collect();
 

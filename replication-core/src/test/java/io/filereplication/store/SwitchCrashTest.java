@@ -190,7 +190,7 @@ final class SwitchCrashTest {
                     }
                 }
             }
-            store.renewJournal();
+            store.parts.journal().renew();
             return disk.kill().settle();
         }
 
@@ -220,7 +220,7 @@ final class SwitchCrashTest {
             }
             StoreFixture fixture = new StoreFixture();
             Store store = fixture.open(disk);
-            int done = (int) Math.max(0, store.appliedIndex() - 1);
+            int done = (int) Math.max(0, store.parts.journal().appliedIndex() - 1);
             check(disk, store, done, "the start");
             // From now on, this node can promise its kept files to others.
             promised.addAll(contents(disk, false));
@@ -230,7 +230,7 @@ final class SwitchCrashTest {
                 if (renews && next == done + 1) {
                     store.collect();
                     promised.retainAll(contents(disk, true));
-                    store.renewJournal();
+                    store.parts.journal().renew();
                     check(disk, store, next, "a new journal");
                 }
                 if (next < scene.switches().size()) {
@@ -299,7 +299,7 @@ final class SwitchCrashTest {
 
         private void check(MemoryDisk disk, Store store, int done, String when) throws StorageException {
             Map<FilePath, byte[]> files = disk.published();
-            if (done > 0 && store.appliedIndex() < done + 1L) {
+            if (done > 0 && store.parts.journal().appliedIndex() < done + 1L) {
                 faults.add(when + ": a record is lost");
             }
             for (PublishedFile file : store.page(null, 100)) {
