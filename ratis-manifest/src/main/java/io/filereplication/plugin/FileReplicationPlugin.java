@@ -610,7 +610,6 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     shipsSnapshots,
                     opened,
                     id -> onDemand.state(id) != null);
-            boolean isBuilt = false;
             try {
                 for (GroupSettings settings : groups) {
                     opened.add(settings, enrollment);
@@ -623,13 +622,11 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
                                 interceptors(opened, addresses, shipping, onDemand, mismatch)));
-                isBuilt = true;
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
-            } finally {
-                if (!isBuilt) {
-                    opened.close();
-                    shared.close();
-                }
+            } catch (Throwable e) {
+                opened.close();
+                shared.close();
+                throw e;
             }
         }
 

@@ -85,14 +85,11 @@ final class GroupParts implements AutoCloseable {
             Runnable onRemoved)
             throws StorageException {
         Closer closer = new Closer(host.node().self() + "@" + settings.group());
-        GroupParts opened = null;
         try {
-            opened = new GroupParts(closer, host, settings, enrollment, beside, onRemoved);
-            return opened;
-        } finally {
-            if (opened == null) {
-                closer.close();
-            }
+            return new GroupParts(closer, host, settings, enrollment, beside, onRemoved);
+        } catch (Throwable e) {
+            closer.close();
+            throw e;
         }
     }
 

@@ -80,7 +80,6 @@ final class SharedParts implements AutoCloseable {
         scheduler = new ThreadScheduler(self + "-serve", transfers);
         secretsThread = new ThreadScheduler(self + "-secrets", 1);
         responders = newResponders(self + "-answer-", ServeCapacity.threads(settings.serve()));
-        boolean isComplete = false;
         try {
             incoming = new BandwidthLimits<>(scheduler);
             incoming.limit(settings.incoming().node(), settings.incoming().eachPeer());
@@ -98,11 +97,9 @@ final class SharedParts implements AutoCloseable {
                 secretsThread.execute(this::watchSecrets); // runs next, on the same thread
                 ServerSessions.loadAlgorithms();
             });
-            isComplete = true;
-        } finally {
-            if (!isComplete) {
-                scheduler.close();
-            }
+        } catch (Throwable e) {
+            scheduler.close();
+            throw e;
         }
     }
 

@@ -86,16 +86,13 @@ final class Waiting {
     /** Waits until the bandwidth limit allows these bytes. They were already received, so they are charged even if the wait is interrupted. */
     void forBandwidth(BandwidthLimits<NodeId> incoming, NodeId peer, int bytes)
             throws FetchException, InterruptedException {
-        boolean taken = false;
         try {
             for (long wait = incoming.take(peer, bytes); wait > 0; wait = incoming.take(peer, bytes)) {
                 sleepSlice(wait);
             }
-            taken = true;
-        } finally {
-            if (!taken) {
-                incoming.charge(peer, bytes);
-            }
+        } catch (Throwable e) {
+            incoming.charge(peer, bytes);
+            throw e;
         }
     }
 

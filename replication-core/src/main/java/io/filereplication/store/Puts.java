@@ -74,14 +74,11 @@ final class Puts {
     /** See {@link LocalFiles#beginPut}. */
     PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
         beginPut(maxPuts);
-        Putting put = null;
         try {
-            put = new Putting(path, sizeHint);
-            return put;
-        } finally {
-            if (put == null) {
-                puts.decrementAndGet();
-            }
+            return new Putting(path, sizeHint);
+        } catch (Throwable e) {
+            puts.decrementAndGet();
+            throw e;
         }
     }
 
@@ -129,16 +126,13 @@ final class Puts {
             this.path = path;
             this.reserved = parts.space().reserve(sizeHint);
             parts.partials().begin(name);
-            Disk.Writer opened = null;
             try {
-                opened = reserved.create(() -> parts.writeback().write(Names.inPartial(name)));
-            } finally {
-                if (opened == null) {
-                    reserved.close();
-                    parts.partials().end(name);
-                }
+                this.out = reserved.create(() -> parts.writeback().write(Names.inPartial(name)));
+            } catch (Throwable e) {
+                reserved.close();
+                parts.partials().end(name);
+                throw e;
             }
-            this.out = opened;
         }
 
         @Override
@@ -416,7 +410,6 @@ final class Puts {
         // A batch may use only half of the limit, so that other puts can still begin.
         int max = paths.size() == 1 ? maxPuts : Math.max(1, maxPuts / 2);
         List<Placing> files = paths.stream().map(Placing::new).toList();
-        boolean isDone = false;
         try {
             Map<String, Boolean> reachable = new ConcurrentHashMap<>();
             Set<String> writable = ConcurrentHashMap.newKeySet();
@@ -426,12 +419,10 @@ final class Puts {
             Map<String, Optional<StorageException>> synced = new HashMap<>();
             files.forEach(file -> file.attempt(() -> file.keep(synced)));
             syncNames(files);
-            isDone = true;
             return files.stream().map(Placing::result).toList();
-        } finally {
-            if (!isDone) {
-                files.forEach(Placing::release);
-            }
+        } catch (Throwable e) {
+            files.forEach(Placing::release);
+            throw e;
         }
     }
 

@@ -92,15 +92,12 @@ final class Receiver {
     /** See {@link LocalFiles#prefetch}. */
     PartialFile prefetch(FileEntry upload) throws StorageException {
         String name = begin(upload);
-        PartialFile file = null;
         try {
             disk.delete(Names.inPartial(name)); // an earlier process may have left it
-            file = open(upload, name, parts.space().reserveFree());
-            return file;
-        } finally {
-            if (file == null) {
-                parts.partials().end(name);
-            }
+            return open(upload, name, parts.space().reserveFree());
+        } catch (Throwable e) {
+            parts.partials().end(name);
+            throw e;
         }
     }
 

@@ -146,16 +146,13 @@ public final class Store implements LocalFiles {
         }
         disk.sync("");
         Journal journal = Journal.open(disk, host.group(), log);
-        boolean opened = false;
         try {
             Store store = new Store(StoreParts.of(disk, host, journal, log, limits), maxPuts);
             store.start();
-            opened = true;
             return store;
-        } finally {
-            if (!opened) {
-                journal.close();
-            }
+        } catch (Throwable e) {
+            journal.close();
+            throw e;
         }
     }
 

@@ -105,19 +105,16 @@ public final class ControlServer implements AutoCloseable {
     public static ControlServer listen(Path path, String name, Scheduler scheduler, Commands commands)
             throws CommandFailure, IOException {
         ServerSocketChannel listening = ControlSocket.listen(path);
-        boolean accepting = false;
         try {
             ControlServer server =
                     new ControlServer(path, listening, ControlSocket.owner(path), name, scheduler, commands);
             scheduler.execute(server::acceptAll);
-            accepting = true;
             return server;
-        } finally {
-            if (!accepting) {
-                scheduler.close();
-                listening.close();
-                Files.deleteIfExists(path);
-            }
+        } catch (Throwable e) {
+            scheduler.close();
+            listening.close();
+            Files.deleteIfExists(path);
+            throw e;
         }
     }
 
