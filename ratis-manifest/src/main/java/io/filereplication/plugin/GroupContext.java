@@ -12,32 +12,25 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
-/** The identity, settings and threads of one group on this node. Each layer of the group is built from this context. */
-final class GroupContext {
+/**
+ * The identity, settings and threads of one group on this node. Each layer of the group is built from this context.
+ *
+ * @param events calls the application's listener, in order
+ * @param continuations completes the application's futures and runs their callbacks, also after the group is closed
+ * @param scheduler the scheduler of the puller, the store and the periodic checks. It is closed after all of them
+ */
+record GroupContext(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, GroupId id, Executor events, Executor continuations, Scheduler scheduler, NodeLog log, SecureRandom random) {
     /** A callback on a future may wait for another future, so many of them must be able to block at once. */
     private static final int MAX_CONTINUATIONS = 256;
 
-    private final SharedParts node;
-    private final LocalServer server;
-    private final GroupSettings settings;
-    private final Closer closer;
-    private final GroupId id;
-    private final Executor events;
-    private final Executor continuations;
-    private final Scheduler scheduler;
-    private final NodeLog log;
-    private final SecureRandom random = new SecureRandom();
-
-    GroupContext(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
-        this.node = node;
-        this.server = server;
-        this.settings = settings;
-        this.closer = closer;
-        id = RaftIds.groupId(settings.group());
-        events = node.applicationThreads().newExecutor(name() + "-events", 1);
-        continuations = node.applicationThreads().newExecutor(name() + "-continuations", MAX_CONTINUATIONS);
-        scheduler = newScheduler("pull", workers);
-        log = NodeLog.of(self(), id, scheduler);
+    static GroupContext of(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
+        GroupId id = RaftIds.groupId(settings.group());
+        String name = node.self() + "-" + settings.group();
+        Executor events = node.applicationThreads().newExecutor(name + "-events", 1);
+        Executor continuations = node.applicationThreads().newExecutor(name + "-continuations", MAX_CONTINUATIONS);
+        Scheduler scheduler = closer.add(node.groupThreads().newScheduler(name + "-pull", workers));
+        NodeLog log = NodeLog.of(node.self(), id, scheduler);
+        return new GroupContext(node, server, settings, closer, id, events, continuations, scheduler, log, new SecureRandom());
     }
 
     /** Closes {@code part} with the group, before all parts that were created earlier. */
@@ -91,44 +84,5 @@ final class GroupContext {
 
     NodeId self() {
         return node.self();
-    }
-
-    GroupId id() {
-        return id;
-    }
-
-    SharedParts node() {
-        return node;
-    }
-
-    LocalServer server() {
-        return server;
-    }
-
-    GroupSettings settings() {
-        return settings;
-    }
-
-    /** Calls the application's listener, in order. */
-    Executor events() {
-        return events;
-    }
-
-    /** Completes the application's futures and runs their callbacks, also after the group is closed. */
-    Executor continuations() {
-        return continuations;
-    }
-
-    /** The scheduler of the puller, the store and the periodic checks. It is closed after all of them. */
-    Scheduler scheduler() {
-        return scheduler;
-    }
-
-    NodeLog log() {
-        return log;
-    }
-
-    SecureRandom random() {
-        return random;
     }
 }

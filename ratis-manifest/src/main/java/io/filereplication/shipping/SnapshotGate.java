@@ -28,21 +28,13 @@ import org.slf4j.LoggerFactory;
  * Ratis 3.3.0 waits forever for an installation that a former leader has begun.
  *
  * <p>Replies are sent after a short pause, because the leader repeats its notification at once. No thread of Ratis waits meanwhile.
+ *
+ * @param groups returns null for a group that the server does not have
+ * @param pause must be below the time between two heartbeats
  */
-public final class SnapshotGate implements ServerInterceptor {
+public record SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups, Duration pause) implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotGate.class);
 
-    private final Function<RaftGroupId, @Nullable ShippedGroup> groups;
-    private final Duration pause;
-
-    /**
-     * @param groups returns null for a group that the server does not have
-     * @param pause must be below the time between two heartbeats
-     */
-    public SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups, Duration pause) {
-        this.groups = groups;
-        this.pause = pause;
-    }
 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(

@@ -26,19 +26,13 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
  * which they have no copy counts as excluded.
  *
  * <p>Thread-safe. Blocks for at most two timeouts.
+ *
+ * @param transport sends a request to a member, which may be this node
  */
-public final class Exclusions {
+public record Exclusions(BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> transport, Duration timeout) {
     /** Maximum number of paths in a request. */
     public static final int MAX_PATHS = 256;
 
-    private final BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> transport;
-    private final Duration timeout;
-
-    /** {@code transport} sends a request to a member, which may be this node. */
-    public Exclusions(BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> transport, Duration timeout) {
-        this.transport = transport;
-        this.timeout = timeout;
-    }
 
     /** Returns true if {@code member} reports that it has no filter. */
     public boolean wantsAll(NodeId member) throws IOException, InterruptedException {

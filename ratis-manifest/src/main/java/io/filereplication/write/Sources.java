@@ -20,17 +20,12 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Makes new files of registered ones, for copies, moves and concatenations. Waits for sources that are still on their way to this node. */
-final class Sources {
+record Sources(LocalNode node) {
     /** A call waits at most this long for each source. */
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration POLL = Duration.ofMillis(20);
 
-    private final LocalNode node;
-
-    Sources(LocalNode node) {
-        this.node = node;
-    }
 
     /** Keeps the file of {@code source} for {@code target} without reading it. Returns null if it must be copied. */
     @Nullable

@@ -7,16 +7,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Decides which files this node should have. Thread-safe. Runs the application's filter, also on the apply thread. */
-final class Selection {
+record Selection(PullerConfig config, NodeLog log) {
     private static final Logger LOG = LoggerFactory.getLogger(Selection.class);
 
-    private final PullerConfig config;
-    private final NodeLog log;
-
-    Selection(PullerConfig config, NodeLog log) {
-        this.config = config;
-        this.log = log;
-    }
 
     /** Returns true if the filter wants the file, this node wrote it, or it is hidden. */
     boolean wants(FileEntry entry) {
