@@ -56,9 +56,8 @@ public final class SharedThreads {
         final ScheduledThreadPoolExecutor timer;
 
         Pool(String name) {
-            OwnThreads threads = new OwnThreads(name);
-            workers = new WorkerPool(threads);
-            timer = new ScheduledThreadPoolExecutor(1, threads::newTimer, new ThreadPoolExecutor.DiscardPolicy());
+            workers = new WorkerPool(name);
+            timer = new ScheduledThreadPoolExecutor(1, body -> workers.own(new Thread(body, name + "-timer")), new ThreadPoolExecutor.DiscardPolicy());
             timer.setRemoveOnCancelPolicy(true);
         }
     }

@@ -2,15 +2,19 @@ package io.filereplication.time;
 
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,8 +32,13 @@ public final class WorkerPool {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerPool.class);
     private static final long IDLE_SECONDS = 10;
 
-    private final OwnThreads threads;
     private final ThreadPoolExecutor workers;
+    /**
+     * Tracks the threads until they have ended, because an executor reports its termination slightly earlier. Weak, so that threads that have
+     * ended or could not start are forgotten. Overriding {@link Thread#start} would not track them, because the executors of Java 21 do not
+     * call that method.
+     */
+    private final Set<Thread> threads = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
     /** One element for each worker that a queue has requested. Guarded by this, like the next field. */
     private final Queue<TaskQueue> requests = new ArrayDeque<>();
@@ -38,24 +47,21 @@ public final class WorkerPool {
 
     /** The threads are daemons. An idle one has the name {@code name-worker-n}, and a busy one the label of its executor. */
     public WorkerPool(String name) {
-        this(new OwnThreads(name));
-    }
-
-    WorkerPool(OwnThreads threads) {
-        this(threads, threads::newWorker);
+        this(name, Thread::new);
     }
 
     /** For tests whose {@code factory} fails. */
-    WorkerPool(OwnThreads threads, ThreadFactory factory) {
-        this.threads = threads;
-        workers = new ThreadPoolExecutor(
-                0,
-                Integer.MAX_VALUE,
-                IDLE_SECONDS,
-                TimeUnit.SECONDS,
-                new SynchronousQueue<>(),
-                factory,
-                new ThreadPoolExecutor.DiscardPolicy());
+    WorkerPool(String name, BiFunction<Runnable, String, Thread> factory) {
+        AtomicInteger made = new AtomicInteger();
+        ThreadFactory numbered = body -> own(factory.apply(body, name + "-worker-" + made.incrementAndGet()));
+        workers = new ThreadPoolExecutor(0, Integer.MAX_VALUE, IDLE_SECONDS, TimeUnit.SECONDS, new SynchronousQueue<>(), numbered, new ThreadPoolExecutor.DiscardPolicy());
+    }
+
+    /** Makes a new thread a daemon for which {@link #shutDown} waits. */
+    Thread own(Thread thread) {
+        thread.setDaemon(true);
+        threads.add(thread);
+        return thread;
     }
 
     /** Creates an executor that starts its tasks in order, at most {@code maxWorkers} at a time. It rejects no task, and needs no closing. */
@@ -75,8 +81,15 @@ public final class WorkerPool {
     /** Ends all threads, and waits for them unless the caller is one. Call this after closing all queues. */
     void shutDown(Duration timeout) throws InterruptedException {
         workers.shutdown();
-        if (!threads.includeCurrent()) {
-            threads.join(timeout);
+        if (threads.contains(Thread.currentThread())) {
+            return;
+        }
+        long deadline = System.nanoTime() + timeout.toNanos();
+        for (Thread thread : threads.toArray(new Thread[0])) {
+            thread.join(Math.max(1, (deadline - System.nanoTime()) / 1_000_000));
+            if (thread.isAlive()) {
+                LOG.warn("{} is still running {} after its scheduler was closed", thread.getName(), timeout);
+            }
         }
     }
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import java.lang.ref.Reference;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -135,14 +136,14 @@ class ThreadSchedulerTest {
     /** A thread that cannot be started must not stay in memory. */
     @Test
     void keepsNothingOfAThreadThatWasNeverStarted() {
-        OwnThreads threads = new OwnThreads("never-started");
-        WeakReference<Thread> thread = new WeakReference<>(threads.newWorker(() -> {}));
+        WorkerPool pool = new WorkerPool("never-started");
+        WeakReference<Thread> thread = new WeakReference<>(pool.own(new Thread(() -> {})));
 
         await().atMost(Duration.ofSeconds(20)).until(() -> {
             System.gc();
             return thread.refersTo(null);
         });
-        assertThat(threads.includeCurrent()).isFalse(); // keeps the owner reachable
+        Reference.reachabilityFence(pool);
     }
 
     @Test

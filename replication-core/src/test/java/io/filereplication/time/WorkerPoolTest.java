@@ -15,13 +15,12 @@ import org.junit.jupiter.api.Timeout;
 class WorkerPoolTest {
     @Test
     void anExecutorAtItsLimitRecoversFromAThreadThatCouldNotStart() throws Exception {
-        OwnThreads threads = new OwnThreads("pool");
         AtomicInteger starts = new AtomicInteger();
-        WorkerPool pool = new WorkerPool(threads, body -> {
+        WorkerPool pool = new WorkerPool("pool", (body, name) -> {
             if (starts.incrementAndGet() == 1) {
                 throw new OutOfMemoryError("unable to create native thread");
             }
-            return threads.newWorker(body);
+            return new Thread(body, name);
         });
         Executor serial = pool.newExecutor("serial", 1);
         List<String> ran = new CopyOnWriteArrayList<>();
