@@ -4,7 +4,6 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.cli.console.Paths;
-import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.RegisteredFiles;
@@ -65,8 +64,7 @@ public abstract class CopyCommand extends ControlCommand {
     @Mixin
     private final Commit commit = new Commit();
 
-    private CopyCommand(Streams streams, String command, boolean isMove) {
-        super(streams);
+    private CopyCommand(String command, boolean isMove) {
         this.command = command;
         this.isMove = isMove;
     }
@@ -78,8 +76,8 @@ public abstract class CopyCommand extends ControlCommand {
                 TARGETS
             })
     public static final class Cp extends CopyCommand {
-        public Cp(Streams streams) {
-            super(streams, "cp", false);
+        public Cp() {
+            super("cp", false);
         }
     }
 
@@ -90,8 +88,8 @@ public abstract class CopyCommand extends ControlCommand {
                 TARGETS
             })
     public static final class Mv extends CopyCommand {
-        public Mv(Streams streams) {
-            super(streams, "mv", true);
+        public Mv() {
+            super("mv", true);
         }
     }
 

@@ -1,7 +1,6 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.FileEntry;
-import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
@@ -64,10 +63,6 @@ public final class RmCommand extends ControlCommand {
     final Consent consent = commit.consent;
 
     private int code = ExitCode.OK.number();
-
-    public RmCommand(Streams streams) {
-        super(streams);
-    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

@@ -1,6 +1,5 @@
 package io.filereplication.cli.cluster;
 
-import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
@@ -24,10 +23,6 @@ public final class CatchUpCommand extends ControlCommand {
             defaultValue = "10m",
             description = "How long to wait, 0 for not at all; default: ${DEFAULT-VALUE}.")
     private Duration wait = Duration.ofMinutes(10);
-
-    public CatchUpCommand(Streams streams) {
-        super(streams);
-    }
 
     @Override
     public Integer call() throws CommandFailure {

@@ -3,7 +3,6 @@ package io.filereplication.cli.read;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.console.Progress;
-import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
@@ -75,10 +74,6 @@ public final class GetCommand extends ControlCommand {
             names = {"-r", "--recursive"},
             description = "Also takes a directory, with all files below it.")
     private boolean recursive;
-
-    public GetCommand(Streams streams) {
-        super(streams);
-    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

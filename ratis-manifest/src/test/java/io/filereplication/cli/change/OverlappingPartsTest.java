@@ -51,7 +51,7 @@ class OverlappingPartsTest {
         server = ControlSocket.listen(socket);
         PrintStream nowhere = new PrintStream(OutputStream.nullOutputStream(), true, StandardCharsets.UTF_8);
         ControlCommand command =
-                new ControlCommand(new Streams(InputStream.nullInputStream(), nowhere, nowhere, false)) {
+                new ControlCommand() {
                     @Override
                     public Integer call() throws Exception {
                         try (Parts parts = Parts.inGivenOrder()) {
@@ -64,6 +64,7 @@ class OverlappingPartsTest {
                         }
                     }
                 };
+        command.streams = new Streams(InputStream.nullInputStream(), nowhere, nowhere, false);
         CommandLine.populateCommand(command.node, "--socket", socket.toString());
         result = new FutureTask<>(command);
         new Thread(result).start();
