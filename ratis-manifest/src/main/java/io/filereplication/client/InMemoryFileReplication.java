@@ -64,6 +64,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -267,7 +268,7 @@ public class InMemoryFileReplication implements FileReplication {
         if (content == null) {
             throw new FileNotRegisteredException(path);
         }
-        return new OpenContent(path, content);
+        return new OpenContent(path, content, new AtomicBoolean());
     }
 
     @Override
@@ -281,27 +282,13 @@ public class InMemoryFileReplication implements FileReplication {
                 if (earlier == null) {
                     throw e;
                 }
-                return new OpenContent(entry.path(), earlier.content());
+                return new OpenContent(entry.path(), earlier.content(), new AtomicBoolean());
             }
         }
     }
 
     /** Reads and fails as a {@link java.nio.channels.FileChannel} does. */
-    private static final class OpenContent implements OpenFile {
-        private final FilePath path;
-        private final Content content;
-        private volatile boolean isClosed;
-
-        OpenContent(FilePath path, Content content) {
-            this.path = path;
-            this.content = content;
-        }
-
-        @Override
-        public FilePath path() {
-            return path;
-        }
-
+    private record OpenContent(FilePath path, Content content, AtomicBoolean isClosed) implements OpenFile {
         @Override
         public PrefixDigests digests() {
             return content.digests();
@@ -312,7 +299,7 @@ public class InMemoryFileReplication implements FileReplication {
             if (position < 0) {
                 throw new IllegalArgumentException("The position " + position + " is negative");
             }
-            if (isClosed) {
+            if (isClosed.get()) {
                 throw new StorageException("Cannot read " + path + ": it was closed");
             }
             if (target.isReadOnly()) {
@@ -328,7 +315,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public void close() {
-            isClosed = true;
+            isClosed.set(true);
         }
     }
 

@@ -52,21 +52,9 @@ public record MemberLog(
         listeners = Set.copyOf(listeners);
     }
 
-    /** A response with the fields that builds up to 0.2.0 have. */
-    public MemberLog(
-            NodeId id,
-            boolean hasEntries,
-            @Nullable String history,
-            String nextHistory,
-            Set<NodeId> members,
-            boolean hasLeader,
-            boolean hasRequester) {
-        this(id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of(), Set.of());
-    }
-
     /** The log of a member that cannot describe it. */
     public static MemberLog unknown(NodeId member) {
-        return new MemberLog(member, false, null, "", Set.of(), false, false);
+        return new MemberLog(member, false, null, "", Set.of(), false, false, -1, false, List.of(), Set.of());
     }
 
     /** Returns true if the member's configuration gives {@code node} a vote, or may do so. */

@@ -60,7 +60,7 @@ final class BootstrapTest {
                     .filter(id -> !id.isEmpty())
                     .map(NodeId::of)
                     .collect(Collectors.toSet());
-            return new MemberLog(
+            return oldResponse(
                     member, hasEntries, hasEntries ? HISTORY.toString() : "", "", ids, hasLeader, hasRequester);
         }
     }
@@ -184,7 +184,7 @@ final class BootstrapTest {
     void anOlderBuildWithoutALeaderIsAwaitedToo() {
         Bootstrap answers = bootstrap(false);
         Set<NodeId> members = Set.of(SELF, OTHERS.get(0), OTHERS.get(1));
-        answers.add(OTHERS.get(0), new MemberLog(OTHERS.get(0), true, null, "", members, false, false));
+        answers.add(OTHERS.get(0), oldResponse(OTHERS.get(0), true, null, "", members, false, false));
         answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
 
         assertThat(answers.decide(true).kind()).isEqualTo(Kind.WAITING);
@@ -226,7 +226,7 @@ final class BootstrapTest {
     void aMemberThatCannotTellIfItHasTheGroupHasNotAnswered() {
         Bootstrap answers = bootstrap(false);
         answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
-        answers.add(OTHERS.get(1), new MemberLog(OTHERS.get(1), false, null, "", Set.of(), false, false));
+        answers.add(OTHERS.get(1), oldResponse(OTHERS.get(1), false, null, "", Set.of(), false, false));
 
         assertThat(answers.decide(false).kind()).isEqualTo(Kind.WAITING);
     }
@@ -237,7 +237,7 @@ final class BootstrapTest {
             Bootstrap answers = bootstrap(joins);
             answers.add(
                     OTHERS.get(0),
-                    new MemberLog(OTHERS.get(0), true, null, "", Set.of(SELF, OTHERS.get(0)), true, false));
+                    oldResponse(OTHERS.get(0), true, null, "", Set.of(SELF, OTHERS.get(0)), true, false));
 
             assertThat(answers.decide(true).kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
         }
@@ -263,7 +263,7 @@ final class BootstrapTest {
     @Test
     void aLogWithoutASessionIsNoGroupYet() {
         Bootstrap bootstrap = bootstrap(false);
-        bootstrap.add(OTHERS.get(0), new MemberLog(OTHERS.get(0), true, "", "", Set.copyOf(ALL), false, true));
+        bootstrap.add(OTHERS.get(0), oldResponse(OTHERS.get(0), true, "", "", Set.copyOf(ALL), false, true));
 
         assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.VOTING);
     }
@@ -293,5 +293,10 @@ final class BootstrapTest {
             seen.add(decision.kind());
         }
         assertThat(seen).isEqualTo(EnumSet.complementOf(EnumSet.of(Kind.RECOVERING)));
+    }
+
+    /** A response with the fields that builds up to 0.2.0 have. */
+    private static MemberLog oldResponse(NodeId id, boolean hasEntries, String history, String nextHistory, Set<NodeId> members, boolean hasLeader, boolean hasRequester) {
+        return new MemberLog(id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of(), Set.of());
     }
 }

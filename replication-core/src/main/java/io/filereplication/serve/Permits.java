@@ -25,7 +25,7 @@ final class Permits {
         }
         taken++;
         byPeer.put(peer, ofPeer + 1);
-        return new Permit(peer);
+        return () -> leave(peer);
     }
 
     synchronized int taken() {
@@ -38,16 +38,8 @@ final class Permits {
     }
 
     /** One permit. Closing it returns the permit. Close it once. */
-    final class Permit implements AutoCloseable {
-        private final NodeId peer;
-
-        private Permit(NodeId peer) {
-            this.peer = peer;
-        }
-
+    interface Permit extends AutoCloseable {
         @Override
-        public void close() {
-            leave(peer);
-        }
+        void close();
     }
 }

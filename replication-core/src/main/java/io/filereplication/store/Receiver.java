@@ -55,9 +55,8 @@ final class Receiver {
     /** See {@link LocalFiles#receive}. */
     PartialFile receive(FileEntry entry, PartialFiles.@Nullable Open prefetched) throws StorageException {
         String name = begin(entry);
-        PartialFile file = null;
         try {
-            file = keptCopy(entry, name);
+            PartialFile file = keptCopy(entry, name);
             for (int tries = 0;
                     file == null && tries < LOCAL_TRIES && reuse.find(entry, this::mayBeArriving);
                     tries++) {
@@ -73,10 +72,9 @@ final class Receiver {
                 file = open(entry, name, parts.space().reserve(bytesToReserve(entry, name)));
             }
             return file;
-        } finally {
-            if (file == null) {
-                parts.partials().end(name);
-            }
+        } catch (Throwable e) {
+            parts.partials().end(name);
+            throw e;
         }
     }
 

@@ -8,7 +8,6 @@ import io.filereplication.NodeId;
 import io.filereplication.time.Scheduler;
 import java.time.InstantSource;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
@@ -33,16 +32,6 @@ public record StoreHost(
         LongFunction<CompletableFuture<?>> endRound,
         Scheduler scheduler,
         InstantSource clock) {
-    public StoreHost {
-        Objects.requireNonNull(group, "group");
-        Objects.requireNonNull(self, "self");
-        Objects.requireNonNull(manifest, "manifest");
-        Objects.requireNonNull(wanted, "wanted");
-        Objects.requireNonNull(endRound, "endRound");
-        Objects.requireNonNull(scheduler, "scheduler");
-        Objects.requireNonNull(clock, "clock");
-    }
-
     /** Selects the files that this node needs. Must not do I/O, because the apply thread also calls it. */
     @FunctionalInterface
     public interface Wanted {
