@@ -205,9 +205,7 @@ public final class Main {
                         .addSubcommand(new MemberCommand.Remove())
                         .addSubcommand(new RecoverCommand())
                         .addSubcommand(new MemberCommand.EnableFormat()));
-        commands.put(
-                "secret",
-                () -> new CommandLine(new SecretCommand()).addSubcommand(new SecretCommand.Generate()));
+        commands.put("secret", () -> new CommandLine(new SecretCommand()).addSubcommand(new SecretCommand.Generate()));
         CommandLine all = new CommandLine(new Main());
         if (args.length > 0 && commands.containsKey(args[0])) {
             commands.keySet().retainAll(Set.of(args[0]));

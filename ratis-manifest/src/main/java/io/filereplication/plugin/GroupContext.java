@@ -19,7 +19,17 @@ import org.jspecify.annotations.Nullable;
  * @param continuations completes the application's futures and runs their callbacks, also after the group is closed
  * @param scheduler the scheduler of the puller, the store and the periodic checks. It is closed after all of them
  */
-record GroupContext(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, GroupId id, Executor events, Executor continuations, Scheduler scheduler, NodeLog log, SecureRandom random) {
+record GroupContext(
+        SharedParts node,
+        LocalServer server,
+        GroupSettings settings,
+        Closer closer,
+        GroupId id,
+        Executor events,
+        Executor continuations,
+        Scheduler scheduler,
+        NodeLog log,
+        SecureRandom random) {
     /** A callback on a future may wait for another future, so many of them must be able to block at once. */
     private static final int MAX_CONTINUATIONS = 256;
 
@@ -30,7 +40,8 @@ record GroupContext(SharedParts node, LocalServer server, GroupSettings settings
         Executor continuations = node.applicationThreads().newExecutor(name + "-continuations", MAX_CONTINUATIONS);
         Scheduler scheduler = closer.add(node.groupThreads().newScheduler(name + "-pull", workers));
         NodeLog log = NodeLog.of(node.self(), id, scheduler);
-        return new GroupContext(node, server, settings, closer, id, events, continuations, scheduler, log, new SecureRandom());
+        return new GroupContext(
+                node, server, settings, closer, id, events, continuations, scheduler, log, new SecureRandom());
     }
 
     /** Closes {@code part} with the group, before all parts that were created earlier. */

@@ -32,9 +32,9 @@ import org.slf4j.LoggerFactory;
  * @param groups returns null for a group that the server does not have
  * @param pause must be below the time between two heartbeats
  */
-public record SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups, Duration pause) implements ServerInterceptor {
+public record SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups, Duration pause)
+        implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotGate.class);
-
 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(

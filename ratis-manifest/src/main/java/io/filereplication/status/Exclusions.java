@@ -33,7 +33,6 @@ public record Exclusions(BiFunction<NodeId, ByteString, CompletableFuture<ByteSt
     /** Maximum number of paths in a request. */
     public static final int MAX_PATHS = 256;
 
-
     /** Returns true if {@code member} reports that it has no filter. */
     public boolean wantsAll(NodeId member) throws IOException, InterruptedException {
         return request(member, List.of()).getExcluded().getWantsAll();

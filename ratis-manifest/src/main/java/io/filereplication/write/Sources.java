@@ -26,7 +26,6 @@ record Sources(LocalNode node) {
 
     private static final Duration POLL = Duration.ofMillis(20);
 
-
     /** Keeps the file of {@code source} for {@code target} without reading it. Returns null if it must be copied. */
     @Nullable
     PendingFile link(FileEntry source, FilePath target) throws IOException, StorageException, InterruptedException {

@@ -296,7 +296,15 @@ final class BootstrapTest {
     }
 
     /** A response with the fields that builds up to 0.2.0 have. */
-    private static MemberLog oldResponse(NodeId id, boolean hasEntries, String history, String nextHistory, Set<NodeId> members, boolean hasLeader, boolean hasRequester) {
-        return new MemberLog(id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of(), Set.of());
+    private static MemberLog oldResponse(
+            NodeId id,
+            boolean hasEntries,
+            String history,
+            String nextHistory,
+            Set<NodeId> members,
+            boolean hasLeader,
+            boolean hasRequester) {
+        return new MemberLog(
+                id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of(), Set.of());
     }
 }

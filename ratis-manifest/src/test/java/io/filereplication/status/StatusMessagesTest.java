@@ -211,14 +211,17 @@ class StatusMessagesTest {
     void theStatusOfAnOlderBuildRepliesToARequestAboutTheLogWithoutAHistory() {
         MemberLog log = StatusMessages.decodeLog(StatusMessages.encode(caughtUpExceptFor(Map.of())));
 
-        assertThat(log).isEqualTo(new MemberLog(NodeId.of("n2"), true, null, "", Set.of(), false, false, -1, false, List.of(), Set.of()));
+        assertThat(log)
+                .isEqualTo(new MemberLog(
+                        NodeId.of("n2"), true, null, "", Set.of(), false, false, -1, false, List.of(), Set.of()));
         assertThat(StatusMessages.decodeLog(StatusMessages.encode(log))).isEqualTo(log);
     }
 
     /** Some older builds count only committed entries, and a restarted member does not know yet what is committed. */
     @Test
     void aMemberThatNamesAHistoryHasTheGroup() {
-        MemberLog restarted = new MemberLog(NodeId.of("n2"), false, "", "a history", Set.of(), false, false, -1, false, List.of(), Set.of());
+        MemberLog restarted = new MemberLog(
+                NodeId.of("n2"), false, "", "a history", Set.of(), false, false, -1, false, List.of(), Set.of());
 
         assertThat(StatusMessages.decodeLog(StatusMessages.encode(restarted)).hasEntries())
                 .isTrue();

@@ -31,7 +31,6 @@ record PublishWorker(PullParts parts) {
      */
     record Result(Map<FileEntry, Outcome> outcomes, List<FilePath> removed, boolean isComplete, long begunNanos) {}
 
-
     static boolean isAtPath(Outcome outcome) {
         return outcome.result() == LocalFiles.Result.PUBLISHED || outcome.result() == LocalFiles.Result.ALREADY_HERE;
     }
@@ -52,7 +51,8 @@ record PublishWorker(PullParts parts) {
         run(
                 entries,
                 deleted,
-                () -> parts.files().change(entries, deleted, () -> parts.changes().isUnfinished(change)),
+                () -> parts.files()
+                        .change(entries, deleted, () -> parts.changes().isUnfinished(change)),
                 report);
     }
 
@@ -85,7 +85,8 @@ record PublishWorker(PullParts parts) {
         }
         boolean isComplete = changed.hasChanged()
                 && outcomes.values().stream().allMatch(PublishWorker::isAtPath)
-                && (parts.files().distrust() != null || deleted.stream().allMatch(path -> parts.files().published(path) == null));
+                && (parts.files().distrust() != null
+                        || deleted.stream().allMatch(path -> parts.files().published(path) == null));
         return new Result(
                 outcomes, changed.removed().stream().map(PublishedFile::path).toList(), isComplete, begun);
     }

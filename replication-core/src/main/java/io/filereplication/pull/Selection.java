@@ -10,7 +10,6 @@ import org.slf4j.LoggerFactory;
 record Selection(PullerConfig config, NodeLog log) {
     private static final Logger LOG = LoggerFactory.getLogger(Selection.class);
 
-
     /** Returns true if the filter wants the file, this node wrote it, or it is hidden. */
     boolean wants(FileEntry entry) {
         try {

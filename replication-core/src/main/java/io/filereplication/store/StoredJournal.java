@@ -40,9 +40,7 @@ public record StoredJournal(
                 journal.note(Note.HISTORY),
                 !journal.note(Note.DISTRUST).isEmpty(),
                 lastIndex(journal),
-                journal.published().values().stream()
-                        .map(PublishedFile::entry)
-                        .toList(),
+                journal.published().values().stream().map(PublishedFile::entry).toList(),
                 deleted);
     }
 

@@ -57,7 +57,8 @@ public final class SharedThreads {
 
         Pool(String name) {
             workers = new WorkerPool(name);
-            timer = new ScheduledThreadPoolExecutor(1, body -> workers.own(new Thread(body, name + "-timer")), new ThreadPoolExecutor.DiscardPolicy());
+            timer = new ScheduledThreadPoolExecutor(
+                    1, body -> workers.own(new Thread(body, name + "-timer")), new ThreadPoolExecutor.DiscardPolicy());
             timer.setRemoveOnCancelPolicy(true);
         }
     }

@@ -54,7 +54,14 @@ public final class WorkerPool {
     WorkerPool(String name, BiFunction<Runnable, String, Thread> factory) {
         AtomicInteger made = new AtomicInteger();
         ThreadFactory numbered = body -> own(factory.apply(body, name + "-worker-" + made.incrementAndGet()));
-        workers = new ThreadPoolExecutor(0, Integer.MAX_VALUE, IDLE_SECONDS, TimeUnit.SECONDS, new SynchronousQueue<>(), numbered, new ThreadPoolExecutor.DiscardPolicy());
+        workers = new ThreadPoolExecutor(
+                0,
+                Integer.MAX_VALUE,
+                IDLE_SECONDS,
+                TimeUnit.SECONDS,
+                new SynchronousQueue<>(),
+                numbered,
+                new ThreadPoolExecutor.DiscardPolicy());
     }
 
     /** Makes a new thread a daemon for which {@link #shutDown} waits. */

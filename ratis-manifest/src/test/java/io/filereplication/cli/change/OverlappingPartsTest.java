@@ -50,20 +50,19 @@ class OverlappingPartsTest {
         Path socket = directory.resolve("socket");
         server = ControlSocket.listen(socket);
         PrintStream nowhere = new PrintStream(OutputStream.nullOutputStream(), true, StandardCharsets.UTF_8);
-        ControlCommand command =
-                new ControlCommand() {
-                    @Override
-                    public Integer call() throws Exception {
-                        try (Parts parts = Parts.inGivenOrder()) {
-                            for (int i = 0; i < 11 * PART_FILES; i++) {
-                                FilePath path = FilePath.of("f" + i);
-                                parts.add(Operation.put(Operation.Kind.PUT_FOUND, source, 1, path, Map.of())
-                                        .expecting(path, null));
-                            }
-                            return new Commit().runAll(parts, this);
-                        }
+        ControlCommand command = new ControlCommand() {
+            @Override
+            public Integer call() throws Exception {
+                try (Parts parts = Parts.inGivenOrder()) {
+                    for (int i = 0; i < 11 * PART_FILES; i++) {
+                        FilePath path = FilePath.of("f" + i);
+                        parts.add(Operation.put(Operation.Kind.PUT_FOUND, source, 1, path, Map.of())
+                                .expecting(path, null));
                     }
-                };
+                    return new Commit().runAll(parts, this);
+                }
+            }
+        };
         command.streams = new Streams(InputStream.nullInputStream(), nowhere, nowhere, false);
         CommandLine.populateCommand(command.node, "--socket", socket.toString());
         result = new FutureTask<>(command);
