@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import java.lang.ref.Reference;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -143,7 +142,7 @@ class ThreadSchedulerTest {
             System.gc();
             return thread.refersTo(null);
         });
-        Reference.reachabilityFence(pool);
+        pool.releaseIdleWorkers(); // keeps the owner reachable
     }
 
     @Test
