@@ -101,6 +101,8 @@
     <testCompile.skip>false</testCompile.skip>
     <proto.directory>${project.basedir}/src/main/proto</proto.directory>
     <javadoc.doclint>all,-missing</javadoc.doclint>
+    <!-- Only the two libraries have Javadoc. -->
+    <maven.javadoc.skip>true</maven.javadoc.skip>
 
     <!-- Set by the profile "coverage", just before the tests start. @{...} is evaluated after that. -->
     <coverage.argLine />
@@ -451,7 +453,11 @@
               <additionalJOption>-J-XX:TieredStopAtLevel=1</additionalJOption>
               <additionalJOption>-J-XX:+UseSerialGC</additionalJOption>
             </additionalJOptions>
-            <excludePackageNames>io.filereplication.*.proto:io.filereplication.cli:io.filereplication.cli.*:io.filereplication.node:io.filereplication.node.*</excludePackageNames>
+            <!-- src/build/ApiSources.java writes these sources. The internal types come from the class path, which needs the legacy mode. -->
+            <sourcepath>${project.build.directory}/api/sources</sourcepath>
+            <outputDirectory>${project.build.directory}/api</outputDirectory>
+            <legacyMode>true</legacyMode>
+            <detectOfflineLinks>false</detectOfflineLinks>
             <notimestamp>true</notimestamp>
             <quiet>true</quiet>
           </configuration>
@@ -774,6 +780,30 @@
                 <goals>
                   <goal>jar-no-fork</goal>
                 </goals>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>exec-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>api-sources</id>
+                <phase>prepare-package</phase>
+                <goals>
+                  <goal>exec</goal>
+                </goals>
+                <configuration>
+                  <skip>${maven.javadoc.skip}</skip>
+                  <executable>${java.home}/bin/java</executable>
+                  <arguments>
+                    <argument>-XX:TieredStopAtLevel=1</argument>
+                    <argument>${project.basedir}/../src/build/ApiSources.java</argument>
+                    <argument>${project.basedir}/..</argument>
+                    <argument>${project.artifactId}</argument>
+                    <argument>${project.build.directory}/api</argument>
+                  </arguments>
+                </configuration>
               </execution>
             </executions>
           </plugin>

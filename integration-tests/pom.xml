@@ -146,7 +146,6 @@
       <properties>
         <maven.main.skip>true</maven.main.skip>
         <maven.source.skip>true</maven.source.skip>
-        <maven.javadoc.skip>true</maven.javadoc.skip>
       </properties>
     </profile>
     <profile>

@@ -89,6 +89,7 @@
   </dependencies>
 
   <properties>
+    <maven.javadoc.skip>false</maven.javadoc.skip>
     <simulation.tests.skip>false</simulation.tests.skip>
   </properties>
 

@@ -12,6 +12,10 @@
   <name>File replication: core</name>
   <description>Pulling, verifying, publishing and serving files, without Ratis.</description>
 
+  <properties>
+    <maven.javadoc.skip>false</maven.javadoc.skip>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>org.bouncycastle</groupId>

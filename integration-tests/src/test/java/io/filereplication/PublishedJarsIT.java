@@ -2,12 +2,18 @@ package io.filereplication;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.testing.ApiList;
 import java.io.IOException;
+import java.net.URI;
+import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.LocalDateTime;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.jar.JarFile;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -18,6 +24,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 /** Contents of the built jars: the libraries, the command line, and the sources and Javadoc of a release. */
 class PublishedJarsIT {
+    private static final Pattern UNLINKED_TYPE = Pattern.compile("(io\\.filereplication[.a-z0-9]*\\.[A-Z]\\w+)");
+    private static final Pattern LINK = Pattern.compile("<a href=\"((?:[^\"#:]+\\.html)?)(?:#|(?=\"))([^\"]*)\"");
 
     @ParameterizedTest
     @CsvSource({
@@ -45,12 +53,69 @@ class PublishedJarsIT {
         try (JarFile sources = jar(module, "-sources.jar");
                 JarFile javadoc = jar(module, "-javadoc.jar")) {
             assertThat(names(sources)).contains("META-INF/LICENSE", publicType + ".java");
-            assertThat(names(javadoc))
-                    .contains("index.html")
-                    .anyMatch(each -> each.endsWith("/" + publicType + ".html"))
-                    .as("no Javadoc for the command line and generated classes")
-                    .noneMatch(each -> each.contains("/cli/") || each.contains("/node/") || each.contains("/proto/"));
+            assertThat(names(javadoc)).contains("index.html", publicType + ".html");
         }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"replication-core", "ratis-manifest"})
+    @EnabledIfSystemProperty(named = "release", matches = "true")
+    void theJavadocShowsOnlyTheApiAndHasNoBrokenLink(String module) throws Exception {
+        Map<String, String> pages = javadocPages(module);
+        List<String> api = ApiList.names().stream()
+                .map(name -> name.replace('.', '/').replaceFirst("\\$.*", ""))
+                .filter(type -> module.equals("ratis-manifest")
+                        || Files.exists(Path.of("..", module, "src/main/java", type + ".java")))
+                .toList();
+
+        assertThat(pages.keySet().stream()
+                        .filter(page -> page.matches("io/[a-z0-9/]+/[A-Z]\\w+\\.html"))
+                        .map(page -> page.replace(".html", "")))
+                .containsExactlyInAnyOrderElementsOf(api);
+        List<String> wrong = new ArrayList<>();
+        pages.forEach((name, page) -> {
+            // Javadoc writes the full name of a type that has no page.
+            UNLINKED_TYPE
+                    .matcher(page)
+                    .results()
+                    .filter(type -> !api.contains(type.group(1).replace('.', '/')))
+                    .forEach(type -> wrong.add(name + " names " + type.group(1)));
+            LINK.matcher(page)
+                    .results()
+                    .filter(link -> !leadsSomewhere(URI.create(name), link.group(1), link.group(2), pages))
+                    .forEach(link -> wrong.add(name + " has " + link.group()));
+        });
+        // The puller was released with an internal interface.
+        assertThat(wrong)
+                .filteredOn(each -> !each.endsWith(" names io.filereplication.store.StoreHost"))
+                .isEmpty();
+    }
+
+    private static boolean leadsSomewhere(URI from, String file, String anchor, Map<String, String> pages) {
+        String target = pages.get((file.isEmpty() ? from : from.resolve(file)).toString());
+        String id = URLDecoder.decode(anchor, StandardCharsets.UTF_8)
+                .replace("<", "&lt;")
+                .replace(">", "&gt;");
+        return target != null && (anchor.isEmpty() || target.contains("id=\"" + id + "\""));
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "release", matches = "true")
+    void theFirstPageOfTheJavadocLeadsFromTheBuilderToTheFiles() throws Exception {
+        assertThat(javadocPages("ratis-manifest").get("index.html"))
+                .containsSubsequence("plugin/FileReplicationServer.html#newBuilder()", "/FileReplication.html");
+    }
+
+    private static Map<String, String> javadocPages(String module) throws IOException {
+        Map<String, String> pages = new TreeMap<>();
+        try (JarFile javadoc = jar(module, "-javadoc.jar")) {
+            for (String name : names(javadoc)) {
+                if (name.endsWith(".html")) {
+                    pages.put(name, text(javadoc, name));
+                }
+            }
+        }
+        return pages;
     }
 
     @Test
@@ -94,11 +159,11 @@ class PublishedJarsIT {
     }
 
     private static String services(JarFile jar, String service) throws IOException {
-        return new String(
-                        jar.getInputStream(jar.getEntry("META-INF/services/" + service))
-                                .readAllBytes(),
-                        StandardCharsets.UTF_8)
-                .strip();
+        return text(jar, "META-INF/services/" + service).strip();
+    }
+
+    private static String text(JarFile jar, String name) throws IOException {
+        return new String(jar.getInputStream(jar.getEntry(name)).readAllBytes(), StandardCharsets.UTF_8);
     }
 
     private static JarFile jar(String module, String ending) throws IOException {

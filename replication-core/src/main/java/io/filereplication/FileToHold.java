@@ -3,7 +3,7 @@ package io.filereplication;
 import java.util.Objects;
 
 /**
- * A file that is about to be registered. Its origin first sends it to other nodes in a hold request. Not for programs.
+ * A file that is about to be registered. Its origin first sends it to other nodes in a hold request.
  *
  * @param sha256 digest of the whole file
  * @param attributes input for the filters of the other nodes
@@ -11,28 +11,34 @@ import java.util.Objects;
  * @param isUpload true if a client still sends the file, so that the member only prefetches it. {@code sha256} is then the id of the upload, and
  *     {@code sizeBytes} counts the bytes that can be fetched
  */
+@Internal
 public record FileToHold(
         FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust, boolean isUpload) {
     /** A complete file. */
+    @Internal
     public FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust) {
         this(path, sha256, sizeBytes, attributes, mayTrust, false);
     }
 
     /** A file that each holder must hash. */
+    @Internal
     public FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes) {
         this(path, sha256, sizeBytes, attributes, false);
     }
 
     /** Returns this request for a move, a copy or a registered file. A small file is still hashed, which costs less than a request that an old member rejects. */
+    @Internal
     public FileToHold trusting() {
         return new FileToHold(path, sha256, sizeBytes, attributes, sizeBytes > PrefixDigests.CHUNK_BYTES);
     }
 
     /** Returns this request in the form that every build understands. */
+    @Internal
     public FileToHold plain() {
         return new FileToHold(path, sha256, sizeBytes, attributes);
     }
 
+    @Internal
     public FileToHold {
         Objects.requireNonNull(path, "path");
         Objects.requireNonNull(sha256, "sha256");

@@ -3,11 +3,12 @@ package io.filereplication;
 import java.util.Locale;
 
 /**
- * A member's response to a hold request, for one file. Not for programs.
+ * A member's response to a hold request, for one file.
  *
  * @param round the manifest round in which the member promised to hold the bytes; 0 without a promise
  * @param receivedBytes number of bytes that the member has; the file's size if it holds the file. See also {@link #queued}
  */
+@Internal
 public record HoldAnswer(State state, long round, long receivedBytes) {
     /** The numbers are part of the protocol. */
     public enum State {
@@ -38,19 +39,27 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
         }
     }
 
+    @Internal
     public static final HoldAnswer BUSY = new HoldAnswer(State.BUSY, 0, 0);
+
+    @Internal
     public static final HoldAnswer NO_ROOM = new HoldAnswer(State.NO_ROOM, 0, 0);
+
+    @Internal
     public static final HoldAnswer NOT_WANTED = new HoldAnswer(State.NOT_WANTED, 0, 0);
 
+    @Internal
     public static HoldAnswer held(long round, long sizeBytes) {
         return new HoldAnswer(State.HELD, round, sizeBytes);
     }
 
     /** The file waits behind others. The member makes progress as long as {@code allReceivedBytes}, its count for all files, grows. */
+    @Internal
     public static HoldAnswer queued(long allReceivedBytes) {
         return new HoldAnswer(State.BUSY, 0, allReceivedBytes);
     }
 
+    @Internal
     public static HoldAnswer fetching(long receivedBytes) {
         return new HoldAnswer(State.FETCHING, 0, receivedBytes);
     }

@@ -4,13 +4,15 @@ import java.util.Objects;
 
 /**
  * A snapshot that a member can send. The snapshot's list names each file of the snapshot with its digest, and is
- * fetched like a file. Not for programs.
+ * fetched like a file.
  *
  * @param list digest of the list
  * @param listBytes size of the list
  * @param totalBytes size of all files of the snapshot
  */
+@Internal
 public record SnapshotOffer(SnapshotId id, Sha256 list, long listBytes, long totalBytes) {
+    @Internal
     public SnapshotOffer {
         Objects.requireNonNull(id, "id");
         Objects.requireNonNull(list, "list");

@@ -10,13 +10,8 @@
  * <p>{@code FileReplication} and {@code FileChange} are interfaces that do not know Ratis. So a program's tests can replace them, and only
  * its start code depends on Ratis.
  *
- * <p>docs/embedding.md lists the packages of the API. The others are not below {@code internal}, which would repeat that list in every
- * import.
- *
  * <p><b>Invariant:</b> values are validated when they are constructed. No other code checks a path, a digest or a limit
  * again.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication;
-
-import org.jspecify.annotations.NullMarked;

@@ -144,10 +144,11 @@ class ArchitectureTest {
                 .check(CLASSES);
     }
 
-    /** Matches all foreign classes, and our classes in the given packages. */
+    /** Matches all foreign classes, {@link Internal}, and our classes in the given packages. */
     private static DescribedPredicate<JavaClass> thirdPartyOr(String[] allowed) {
         return DescribedPredicate.not(resideInAPackage(ROOT + ".."))
                 .or(resideInAnyPackage(allowed))
+                .or(JavaClass.Predicates.equivalentTo(Internal.class))
                 .as("belong to %s, or are not ours", Arrays.toString(allowed));
     }
 

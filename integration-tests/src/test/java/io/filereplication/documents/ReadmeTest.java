@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.ServeStats;
+import io.filereplication.testing.ApiList;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -89,24 +90,30 @@ class ReadmeTest {
         assertThat(Documents.read("docs/performance.md")).contains(figures).contains(ratios);
     }
 
-    /** The snippets in the documents also import only these packages. */
     @Test
-    void applicationsNeedOnlyTheDocumentedPackages() throws Exception {
-        String documented = Documents.read("docs/embedding.md");
-        try (Stream<Path> sources =
+    void theExamplesAndTheDocumentsImportOnlyTheApi() throws Exception {
+        List<String> api =
+                ApiList.names().stream().map(name -> name.replace('$', '.')).toList();
+        try (Stream<Path> examples =
                 Files.list(Documents.root().resolve("integration-tests/src/main/java/io/filereplication/example"))) {
-            for (Path source : sources.toList()) {
-                Matcher imported = Pattern.compile("(?m)^import (io\\.filereplication[a-z.]*)\\.(\\w+);$")
-                        .matcher(Files.readString(source));
-                while (imported.find()) {
-                    boolean isDocumented = documented.contains("| `" + imported.group(1) + "` |")
-                            || documented.contains("`" + imported.group(2) + "` is in `" + imported.group(1) + "`");
-                    assertThat(isDocumented)
-                            .as(source + ": " + imported.group())
-                            .isTrue();
-                }
+            for (Path source : Stream.concat(examples, Documents.all().stream()).toList()) {
+                assertThat(Pattern.compile("(?m)^import (io\\.filereplication[.\\w]+);$")
+                                .matcher(Files.readString(source))
+                                .results()
+                                .map(imported -> imported.group(1)))
+                        .as(source.toString())
+                        .isSubsetOf(api);
             }
         }
+    }
+
+    @Test
+    void theExampleOnTheFirstPageOfTheJavadocCompiles(@TempDir Path output) throws Exception {
+        String page = "ratis-manifest/src/main/javadoc/overview.html";
+        String example = Documents.read(page).split("<pre>\\{@code|}</pre>", -1)[1];
+
+        assertThat(Snippets.complaints(new Documents.Block(Path.of(page), "", 1, example), output))
+                .isEmpty();
     }
 
     /** Checks that the test above can fail. */

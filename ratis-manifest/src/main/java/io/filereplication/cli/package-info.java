@@ -7,7 +7,6 @@
  * <p><b>Invariant:</b> every command ends with an {@link io.filereplication.node.control.ExitCode}. A failed command prints one
  * sentence that names the way out. Standard output contains only results.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.cli;
-
-import org.jspecify.annotations.NullMarked;

@@ -300,21 +300,12 @@ public final class LocalFileReplication extends Writes {
         return isThere && !isOther ? Verified.DAMAGED : Verified.MISSING;
     }
 
-    /**
-     * Returns the files that {@link #acceptManifestAsync} would remove. Reads the manifest of this node: call {@link #awaitCurrent}
-     * first.
-     */
+    /** See {@code ReplicatedGroup.surplus}. */
     public Surplus surplus() throws StorageException {
         return node.files().surplus();
     }
 
-    /**
-     * Confirms that the manifest is right, although the files on this disk belong to another history or to a later state of this
-     * one; see {@code Puller.problem()}. Before the confirmation, this node removes none of these files. Afterwards it removes
-     * the {@link #surplus}. To keep these files, register them first with
-     * {@link #registerTreeAsync}. Completes when this node has applied everything that is committed now and has recorded the
-     * confirmation.
-     */
+    /** See {@code ReplicatedGroup.acceptManifestAsync}. */
     public CompletableFuture<Void> acceptManifestAsync() {
         CompletableFuture<Void> done = new CompletableFuture<>();
         track("the acceptance of the manifest", done);

@@ -42,7 +42,7 @@ import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The connections of a server to the Raft ports of other servers: one for each, whatever the number of groups. Not for programs.
+ * The connections of a server to the Raft ports of other servers: one for each, whatever the number of groups.
  *
  * <p>A gRPC stream carries one request at a time, so an error or a timeout affects no other request. It then serves a later request, because a
  * new stream costs more than a small request. After timeouts, a connection is replaced at

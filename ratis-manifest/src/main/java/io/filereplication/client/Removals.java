@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The files that the manifest has deleted or replaced, but that still have their path on this node. They reach the trash a little later.
- * Not for programs. Reads only memory. Not thread-safe.
+ * Reads only memory. Not thread-safe.
  */
 public final class Removals {
     /** Maximum time until the next file loses its path. */

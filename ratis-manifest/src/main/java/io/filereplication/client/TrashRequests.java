@@ -38,7 +38,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Both ends of the request that empties the trash of every member. Not for programs.
+ * Both ends of the request that empties the trash of every member.
  *
  * <pre>
  *   caller                         member

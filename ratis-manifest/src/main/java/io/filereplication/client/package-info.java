@@ -3,7 +3,6 @@
  * to its group. Changes are in the package {@code write}, and views in {@code view}. Programs use only
  * {@link io.filereplication.client.InMemoryFileReplication}.
  */
-@NullMarked
+@io.filereplication.Internal(except = InMemoryFileReplication.class)
+@org.jspecify.annotations.NullMarked
 package io.filereplication.client;
-
-import org.jspecify.annotations.NullMarked;

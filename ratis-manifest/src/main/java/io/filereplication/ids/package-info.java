@@ -3,7 +3,6 @@
  *
  * <p><b>Place in the flow:</b> below every other package of this module.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.ids;
-
-import org.jspecify.annotations.NullMarked;

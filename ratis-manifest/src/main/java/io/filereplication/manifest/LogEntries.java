@@ -1,5 +1,6 @@
 package io.filereplication.manifest;
 
+import io.filereplication.Internal;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.manifest.proto.ManifestProtocol.AttributeProto;
@@ -58,6 +59,7 @@ public final class LogEntries {
      * Encodes the entry that opens a session of {@code process} on {@code node}. {@code replacedEpoch} is the
      * {@link Session#epoch()} of the session that it replaces.
      */
+    @Internal
     public static ByteString open(NodeId node, UUID process, long replacedEpoch) {
         return open(node, process, replacedEpoch, FORMAT);
     }
@@ -79,6 +81,7 @@ public final class LogEntries {
      * @param endsRound the round to end, or 0
      * @param enablesFormat the log format to enable, or 0
      */
+    @Internal
     public static ByteString changes(
             NodeId node, long epoch, long sequence, List<Encoded> changes, long endsRound, int enablesFormat) {
         ChangesProto.Builder entry = ChangesProto.newBuilder()
@@ -99,6 +102,7 @@ public final class LogEntries {
     }
 
     /** A change, encoded for a log entry. */
+    @Internal
     public static final class Encoded {
         private final ChangeProto message;
         private final int format;
@@ -120,6 +124,7 @@ public final class LogEntries {
     }
 
     /** Encodes {@code change}. The result can be sent several times. */
+    @Internal
     public static Encoded encode(Change change) {
         ChangeProto.Builder message =
                 ChangeProto.newBuilder().setRound(change.round()).setApplication(change.application());
@@ -262,9 +267,11 @@ public final class LogEntries {
     }
 
     /** The process and the epoch of the session in a reply. */
+    @Internal
     public record Reply(UUID process, long epoch) {}
 
     /** Decodes the reply to an entry. Throws {@link IllegalArgumentException} if {@code reply} is not such a reply. */
+    @Internal
     public static Reply decodeReply(ByteString reply) {
         try {
             ReplyProto message = ReplyProto.parseFrom(reply);

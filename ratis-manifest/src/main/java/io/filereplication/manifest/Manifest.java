@@ -3,6 +3,7 @@ package io.filereplication.manifest;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.GroupId;
+import io.filereplication.Internal;
 import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
@@ -32,7 +33,7 @@ import org.slf4j.LoggerFactory;
 /**
  * The map from path to file entry of one group. The map is in memory, and its content depends only on the group's log.
  *
- * <p>Most applications use {@link ManifestStateMachine}. An application with its own state machine can embed a manifest. That state machine
+ * <p>Most applications use the plugin's state machine. An application with its own state machine can embed a manifest. That state machine
  * must
  *
  * <ul>
@@ -90,6 +91,7 @@ public final class Manifest implements ManifestView {
     }
 
     /** Creates a manifest with another clock for {@link #isRoundAwaited}, for simulations. Internal: not for applications. */
+    @Internal
     public Manifest(GroupId group, LongSupplier nanoTime) {
         this(group, LogEntries.FORMAT, nanoTime);
     }
@@ -131,10 +133,16 @@ public final class Manifest implements ManifestView {
         listeners.add(Objects.requireNonNull(listener, "listener"));
     }
 
+    /** Removes a listener. A call that has already begun may still reach it. */
+    public void removeListener(ManifestListener listener) {
+        listeners.remove(listener);
+    }
+
     /**
      * Runs {@code changed} on the apply thread after each applied entry of {@code node}, even one without effect, and after a
      * snapshot was loaded. {@code changed} must return at once. It sees the manifest directly after that entry.
      */
+    @Internal
     public void watchSession(NodeId node, Runnable changed) {
         watches.add(new SessionWatch(node, changed));
     }
@@ -152,6 +160,7 @@ public final class Manifest implements ManifestView {
      * Returns, for each change of the log entry at {@code index}, the entries of its paths directly after that change. Only the {@linkplain
      * #watchSession watch} of that log entry gets them, and every other call returns null. Internal: not for applications.
      */
+    @Internal
     public @Nullable List<Map<FilePath, FileEntry>> entriesAfterChanges(long index) {
         ManifestState.Effects effects = watching;
         return effects != null && effects.index() == index ? effects.present() : null;
@@ -255,6 +264,7 @@ public final class Manifest implements ManifestView {
     }
 
     /** Returns true if the calling thread is running a listener. Such a thread must not wait for a log entry, because it would wait for itself. */
+    @Internal
     public boolean isAnnouncing() {
         return announcing == Thread.currentThread();
     }
@@ -349,6 +359,7 @@ public final class Manifest implements ManifestView {
     }
 
     /** Runs {@code task} before each snapshot is written, on the writing thread. Internal: not for applications. */
+    @Internal
     public void beforeSnapshots(Runnable task) {
         beforeSnapshots = task;
     }
@@ -405,11 +416,13 @@ public final class Manifest implements ManifestView {
     }
 
     /** The writer session of {@code node}, or null. */
+    @Internal
     public @Nullable Session session(NodeId node) {
         return state.session(node);
     }
 
     /** All writer sessions, in no particular order. */
+    @Internal
     public List<Session> sessions() {
         return state.sessions();
     }
@@ -421,6 +434,7 @@ public final class Manifest implements ManifestView {
     }
 
     /** Returns true if the round should not end yet, because an expired change is being repeated. Internal: not for applications. */
+    @Internal
     public boolean isRoundAwaited() {
         return expired.delayRound();
     }

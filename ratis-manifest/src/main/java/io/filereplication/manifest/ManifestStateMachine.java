@@ -157,7 +157,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         manifest.shareWith(inOrderOfPaths);
     }
 
-    /** Says that the plugin transfers the snapshots instead of Ratis. Call this before {@link #initialize}. Not for programs. */
+    /** Says that the plugin transfers the snapshots instead of Ratis. Call this before {@link #initialize}. */
     public void relyOnShipping() {
         isShipped = true;
     }
@@ -178,7 +178,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Checks that no other state machine has written this Raft directory of the group. Not for programs: the plugin calls it before it
+     * Checks that no other state machine has written this Raft directory of the group. The plugin calls it before it
      * opens anything.
      *
      * @throws IllegalArgumentException with the evidence and the ways out

@@ -24,7 +24,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds out which state machine has written the Raft directory of a group, and changes nothing there. Not for programs.
+ * Finds out which state machine has written the Raft directory of a group, and changes nothing there.
  *
  * <p>A manifest must not open the directory of another state machine: it would skip the log entries, treat the snapshots as damaged, and
  * purge the log. These signs show such a directory:

@@ -8,7 +8,19 @@
  * <p><b>Invariant:</b> the manifest at a log index depends only on the log up to that index. Apply reads no clock, no random number, no
  * disk and no name of this node. An entry that this build does not understand is never skipped.
  */
-@NullMarked
+@io.filereplication.Internal(
+        except = {
+            Manifest.class,
+            ApplyOutcome.class,
+            LogEntries.class,
+            ManifestSnapshot.class,
+            ManifestStatistics.class,
+            StoppedBefore.class,
+            TornLogEntries.class,
+            CorruptSnapshotException.class,
+            InvalidProposalException.class,
+            ManifestStoppedException.class,
+            UnsupportedSnapshotException.class
+        })
+@org.jspecify.annotations.NullMarked
 package io.filereplication.manifest;
-
-import org.jspecify.annotations.NullMarked;

@@ -5,7 +5,6 @@
  *
  * <p><b>Invariant:</b> logs of different histories never exchange votes or entries, and a node that has lost a part of its log does not vote.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.membership;
-
-import org.jspecify.annotations.NullMarked;

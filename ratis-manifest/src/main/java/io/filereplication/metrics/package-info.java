@@ -15,7 +15,6 @@
  * <p><b>Neighbours:</b> reads {@code pull}, {@code serve} and {@code manifest}. {@code plugin} creates it, and
  * {@code node} shows it.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.metrics;
-
-import org.jspecify.annotations.NullMarked;

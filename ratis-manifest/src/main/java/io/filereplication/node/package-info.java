@@ -5,7 +5,6 @@
  * <p><b>Place in the flow:</b> around a {@link io.filereplication.plugin.FileReplicationNode}, and below the commands in {@code cli}. The
  * library's jar has only {@code control}, {@code command} and {@code backup}, for the control socket of an embedded server.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.node;
-
-import org.jspecify.annotations.NullMarked;

@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.FileEvents;
 import io.filereplication.FileReplication;
+import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.Problem;
@@ -148,6 +149,7 @@ public final class FileReplicationNode implements AutoCloseable {
     }
 
     /** The resources that serving uses now. */
+    @Internal
     public ServeCapacity.Usage serveUsage() {
         return plugin.serveUsage();
     }
@@ -173,6 +175,7 @@ public final class FileReplicationNode implements AutoCloseable {
      * @deprecated an implementation type. Use {@link #limitIncoming}
      */
     @Deprecated
+    @Internal
     public BandwidthLimits<NodeId> incoming() {
         return plugin.incoming();
     }
@@ -183,6 +186,7 @@ public final class FileReplicationNode implements AutoCloseable {
      * @deprecated an implementation type. Use {@link #limitOutgoing}
      */
     @Deprecated
+    @Internal
     public BandwidthLimits<NodeId> outgoing() {
         return plugin.outgoing();
     }

@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.Checkpoints;
+import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.ids.RaftIds;
@@ -313,6 +314,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /** The resources that serving uses now, over all groups. */
+    @Internal
     public ServeCapacity.Usage serveUsage() {
         return shared.capacity().usage();
     }
@@ -353,6 +355,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * @deprecated an implementation type. Use {@link #limitIncoming}
      */
     @Deprecated
+    @Internal
     public BandwidthLimits<NodeId> incoming() {
         return shared.incoming();
     }
@@ -363,6 +366,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * @deprecated an implementation type. Use {@link #limitOutgoing}
      */
     @Deprecated
+    @Internal
     public BandwidthLimits<NodeId> outgoing() {
         return shared.outgoing();
     }

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.FileEntry;
 import io.filereplication.FileReplication;
 import io.filereplication.FileVersion;
+import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
 import io.filereplication.Problem;
@@ -70,6 +71,12 @@ public final class ReplicatedGroup {
 
     /** The group's files, as seen from this node. */
     public FileReplication files() {
+        return parts.files().replication();
+    }
+
+    /** The same object as {@link #files}, with the further methods that the commands need. */
+    @Internal
+    public LocalFileReplication localFiles() {
         return parts.files().replication();
     }
 
@@ -178,6 +185,7 @@ public final class ReplicatedGroup {
      * @deprecated an implementation type. Use {@link #manifest}
      */
     @Deprecated
+    @Internal
     public ManifestStateMachine stateMachine() {
         return parts.stateMachine();
     }
@@ -185,7 +193,7 @@ public final class ReplicatedGroup {
     /**
      * The puller, which fetches files from peers.
      *
-     * @deprecated an implementation type. This class has the methods that programs need, such as {@link #fullyCaughtUp} and
+     * @deprecated the plugin starts and closes this puller. This class has the methods that programs need, such as {@link #fullyCaughtUp} and
      *     {@link #pausePulling}. {@link Members#here()} has failures and problems
      */
     @Deprecated
@@ -199,6 +207,7 @@ public final class ReplicatedGroup {
      * @deprecated an implementation type. Use {@link #pauseServing}, {@link #resumeServing} and {@link #serveStats}
      */
     @Deprecated
+    @Internal
     public FileServer fileServer() {
         return parts.files().fileServer();
     }
@@ -210,6 +219,7 @@ public final class ReplicatedGroup {
      *     {@link FileReplicationPlugin#prometheusMetrics} returns them as text
      */
     @Deprecated
+    @Internal
     public GroupMetrics metrics() {
         return parts.status().metrics();
     }
@@ -294,7 +304,7 @@ public final class ReplicatedGroup {
      * @return a log index that this node has applied and that includes the end of the round
      */
     public long endRound() throws IOException, InterruptedException {
-        return parts.files().replication().endRound();
+        return localFiles().endRound();
     }
 
     /**
@@ -322,33 +332,40 @@ public final class ReplicatedGroup {
         return listeners;
     }
 
-    /** See {@link LocalFileReplication#surplus}. */
+    /** Returns the files that {@link #acceptManifestAsync} would remove. Call {@link FileReplication#awaitCurrent} first. */
     public Surplus surplus() throws StorageException {
-        return parts.files().replication().surplus();
+        return localFiles().surplus();
     }
 
-    /** See {@link LocalFileReplication#acceptManifestAsync}. Also ends the warning about a storage root that was replaced. */
+    /**
+     * Confirms that the manifest is right, although the files on this disk belong to another history or to a later state of this one.
+     * Only then does this node remove the {@link #surplus}. To keep those files, register them first with {@link
+     * FileReplication#registerTreeAsync}. Also ends the warning about a storage root that was replaced. Completes when this node has applied
+     * everything that is committed now and has recorded the confirmation.
+     */
     public CompletableFuture<Void> acceptManifestAsync() {
         Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks()::acceptRoot, CompletionException::new);
-        return parts.files()
-                .replication()
+        return localFiles()
                 .acceptManifestAsync()
                 .thenRunAsync(acceptRoot, parts.context().continuations());
     }
 
     /** See {@link LocalFileReplication#published}. */
+    @Internal
     public List<FileEntry> published(String prefix, @Nullable Path directory) throws StorageException {
-        return parts.files().replication().published(prefix, directory);
+        return localFiles().published(prefix, directory);
     }
 
     /** See {@link LocalFileReplication#open(FileEntry)}. */
+    @Internal
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
-        return parts.files().replication().open(entry);
+        return localFiles().open(entry);
     }
 
     /** See {@link LocalFileReplication#unregistrable}. */
+    @Internal
     public void unregistrable(String prefix, Consumer<Unregistrable> each) throws StorageException {
-        parts.files().replication().unregistrable(prefix, each);
+        localFiles().unregistrable(prefix, each);
     }
 
     /** The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage root that has vanished. */
@@ -366,7 +383,7 @@ public final class ReplicatedGroup {
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        return parts.files().replication().drain(parts.files().fileServer(), timeout);
+        return localFiles().drain(parts.files().fileServer(), timeout);
     }
 
     /**

@@ -8,7 +8,5 @@
  *
  * <p><b>Invariant:</b> all settings are checked before anything starts, and a failed start leaves nothing running.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.plugin;
-
-import org.jspecify.annotations.NullMarked;

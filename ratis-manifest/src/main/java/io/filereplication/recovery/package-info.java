@@ -8,7 +8,6 @@
  *
  * <p><b>Invariant:</b> a node starts either with its old log or with the new one, and the old log is never deleted.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.recovery;
-
-import org.jspecify.annotations.NullMarked;

@@ -8,7 +8,5 @@
  * <p><b>Invariants:</b> no operation runs before its signature and its complete body are verified. No thread waits for a client, and no
  * event loop waits for the disk.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.s3;
-
-import org.jspecify.annotations.NullMarked;

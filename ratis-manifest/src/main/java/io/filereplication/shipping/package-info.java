@@ -18,7 +18,6 @@
  * <p><b>Invariant:</b> a snapshot is reported to the leader only when all its files are durable here. From then on, this member never
  * returns to the old state.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.shipping;
-
-import org.jspecify.annotations.NullMarked;

@@ -20,7 +20,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
  * Finds the registered files that a member lacks because of its filter. The member's status does not show them: a
- * member is caught up when it has the files that it wants. Not for programs.
+ * member is caught up when it has the files that it wants.
  *
  * <p>Builds up to 0.2.0 do not report whether they have a filter. They get one request for each file, and a file of
  * which they have no copy counts as excluded.

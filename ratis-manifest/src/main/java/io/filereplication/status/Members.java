@@ -1,6 +1,7 @@
 package io.filereplication.status;
 
 import io.filereplication.FilePath;
+import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.log.Reasons;
 import java.time.Duration;
@@ -30,6 +31,7 @@ public final class Members {
      * {@code node} and {@code file} provide the status of {@code self}. Requests to the other members go through {@code
      * transport}. Futures complete on {@code application}, where callbacks may block.
      */
+    @Internal
     public Members(
             NodeId self,
             Supplier<NodeStatus> node,

@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Writes are judged by what the writers experience. There is no periodic test entry, which would grow the log of every idle group.
  *
- * <p>Not for programs. Thread-safe. Never blocks.
+ * <p>Thread-safe. Never blocks.
  */
 public final class NodeHealth {
     public static final String STALE_SECONDS = "stale_seconds";

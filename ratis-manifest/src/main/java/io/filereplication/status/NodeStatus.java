@@ -25,9 +25,9 @@ import org.jspecify.annotations.Nullable;
  * @param appliedIndex index of the last log entry that its manifest has applied
  * @param files number of registered files
  * @param bytes total size of the registered files
- * @param fullyCaughtUp see {@code Puller.fullyCaughtUp}
- * @param catchUpCompleted see {@code Puller.catchUpCompleted}
- * @param caughtUpIndex see {@code Puller.caughtUpIndex}
+ * @param fullyCaughtUp see {@code ReplicatedGroup.fullyCaughtUp}
+ * @param catchUpCompleted see {@code ReplicatedGroup.catchUpCompleted}
+ * @param caughtUpIndex see {@code ReplicatedGroup.caughtUpIndex}
  * @param members the group, from this node's Raft configuration
  * @param problems reasons why this node does not work normally, one sentence each
  * @param failures failed pulls with the reason of the last attempt, at most {@value #MAX_FAILURES}

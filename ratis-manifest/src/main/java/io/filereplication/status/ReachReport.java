@@ -11,7 +11,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferExce
 import org.jspecify.annotations.Nullable;
 
 /**
- * The voters to which a member can connect. A voter is in none of the sets while its state is uncertain. Not for programs.
+ * The voters to which a member can connect. A voter is in none of the sets while its state is uncertain.
  *
  * @param mayLead true if the member votes, applies the log, and is not stopping
  * @param links the number of voters in {@code reached} that also reach the member

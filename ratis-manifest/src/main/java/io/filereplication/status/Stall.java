@@ -2,7 +2,7 @@ package io.filereplication.status;
 
 /**
  * How long one stage has had work without advancing. Time is counted in the updates, one a second, so a process that was paused or starved
- * blames nothing. Not for programs. Thread-safe.
+ * blames nothing. Thread-safe.
  */
 public final class Stall {
     private long position;

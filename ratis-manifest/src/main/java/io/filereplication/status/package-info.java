@@ -7,7 +7,7 @@
  * <p><b>Invariant:</b> replies are built from memory alone. The caller gets a result for every member within a timeout:
  * the reply, or the reason why there is none.
  */
-@NullMarked
+@io.filereplication.Internal(
+        except = {Members.class, MemberAnswer.class, NodeStatus.class, FileStatus.class, RaftHealth.Problem.class})
+@org.jspecify.annotations.NullMarked
 package io.filereplication.status;
-
-import org.jspecify.annotations.NullMarked;

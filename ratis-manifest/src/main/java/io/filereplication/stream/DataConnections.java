@@ -32,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * <p>A connection that has been idle for the longest timeout gets no further request, and is closed: a firewall may have forgotten it, and a
  * put would wait for the timeouts of several such connections in turn.
  *
- * <p>TLS comes from Ratis: the {@code TlsConf} that {@code NettyConfigKeys.DataStream.Client} finds in the parameters. Thread-safe. Not for programs.
+ * <p>TLS comes from Ratis: the {@code TlsConf} that {@code NettyConfigKeys.DataStream.Client} finds in the parameters. Thread-safe.
  */
 public final class DataConnections implements AutoCloseable {
     /**

@@ -7,7 +7,6 @@
  * <p><b>Place in the flow:</b> between the fetcher and the server of another node. <b>Invariant:</b> this package keeps the order
  * and the boundaries of messages. It does not interpret or trust their content, and never blocks an event loop of Ratis.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.stream;
-
-import org.jspecify.annotations.NullMarked;

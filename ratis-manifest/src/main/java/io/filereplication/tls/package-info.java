@@ -10,7 +10,6 @@
  *
  * <p>Invariant: a connection carries data only while this node has the secret that the peer proved in the handshake of that connection.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.tls;
-
-import org.jspecify.annotations.NullMarked;

@@ -3,7 +3,6 @@
  *
  * <p><b>Invariant:</b> no log entry has a format that a member does not understand, unless that member was downgraded afterwards.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.upgrade;
-
-import org.jspecify.annotations.NullMarked;

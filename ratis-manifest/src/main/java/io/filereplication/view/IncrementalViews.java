@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Unchanged files are linked from the newest view, so only the changed ones must be pinned. After a failure the follower calls {@link
  * #close}, and the next view is made from the store alone.
  *
- * <p>Not for programs. Used by one thread at a time, except for {@link #note}.
+ * <p>Used by one thread at a time, except for {@link #note}.
  */
 public final class IncrementalViews implements ViewFollowers.Source {
     /** Readers with overlapping leases release several views at once, and each deleted one would soon be linked again. */

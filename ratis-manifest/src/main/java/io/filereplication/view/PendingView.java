@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Linking the published files would not give one index, because changes without a common path overtake each other.
  *
- * <p>Not for programs. Used by one thread. No method waits for a peer: the caller polls.
+ * <p>Used by one thread. No method waits for a peer: the caller polls.
  */
 public final class PendingView implements AutoCloseable {
     /** The {@link View#logIndex} of files that are not known to be the manifest at one index. */

@@ -35,7 +35,7 @@ import org.slf4j.LoggerFactory;
  * loses its last reader: it makes one view for all changes since the last one, swaps it in, and removes the views that no reader needs.
  * Only a pass that could not make its view sets a timer, so an idle follower has no thread and polls nothing.
  *
- * <p>Not for programs. Thread-safe. With a timer, the methods of {@link ManifestListener} never block.
+ * <p>Thread-safe. With a timer, the methods of {@link ManifestListener} never block.
  */
 public final class ViewFollowers implements ManifestListener {
     private static final Logger LOG = LoggerFactory.getLogger(ViewFollowers.class);

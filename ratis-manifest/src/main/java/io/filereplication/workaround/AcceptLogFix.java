@@ -5,7 +5,7 @@ import org.apache.ratis.thirdparty.io.netty.channel.ChannelFuture;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelPipeline;
 import org.apache.ratis.thirdparty.io.netty.handler.logging.LoggingHandler;
 
-/** Keeps Ratis 3.3.0 from logging two lines at INFO for each connection to its data port, and so for each probe of that port. Not for programs. */
+/** Keeps Ratis 3.3.0 from logging two lines at INFO for each connection to its data port, and so for each probe of that port. */
 public final class AcceptLogFix {
     private AcceptLogFix() {}
 

@@ -26,7 +26,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The private members of Ratis that one workaround uses. Not for programs.
+ * The private members of Ratis that one workaround uses.
  *
  * <p>All reflection into Ratis is declared here, and looked up when the first plugin is built. If a member is missing, the workaround is
  * off, and the log and the status say so. The state is static, because it depends only on the class path. Thread-safe.

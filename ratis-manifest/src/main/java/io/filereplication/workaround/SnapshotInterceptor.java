@@ -9,7 +9,7 @@ import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.thirdparty.io.grpc.Status;
 
-/** Decides about each request to install a snapshot before Ratis sees it. All other requests pass. Not for programs. */
+/** Decides about each request to install a snapshot before Ratis sees it. All other requests pass. */
 public abstract class SnapshotInterceptor implements ServerInterceptor {
     /** Returns the request that Ratis gets, unless this method has rejected the call. */
     protected abstract InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call);

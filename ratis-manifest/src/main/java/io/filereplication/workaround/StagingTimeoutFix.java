@@ -12,7 +12,7 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 
 /**
- * Ends a change of members whose new node has fallen silent. Not for programs.
+ * Ends a change of members whose new node has fallen silent.
  *
  * <p>A leader of Ratis 3.3.0 checks its staging timeout only if the new node replies, or if nothing is committed for an election timeout.
  * So a busy group waits for a dead node for ever, and rejects every other change. The change exists only in the leader's memory until the

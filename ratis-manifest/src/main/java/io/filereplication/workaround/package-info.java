@@ -4,7 +4,6 @@
  *
  * <p><b>Place in the flow:</b> between the gRPC server and Ratis, and around its log. This package does not know the manifest.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.workaround;
-
-import org.jspecify.annotations.NullMarked;

@@ -24,8 +24,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The operations of a {@link FileChange} before its commit, with the rules that a real node and the fake share. A subclass has the bytes. Not for
- * programs. Not thread-safe.
+ * The operations of a {@link FileChange} before its commit, with the rules that a real node and the fake share. A subclass has the bytes.
+ * Not thread-safe.
  */
 public abstract class ChangeDraft implements FileChange {
     /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */

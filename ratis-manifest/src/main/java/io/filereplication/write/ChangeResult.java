@@ -7,7 +7,7 @@ import io.filereplication.manifest.Outcome;
 import java.util.Map;
 
 /**
- * The result of a change. Not for programs.
+ * The result of a change.
  *
  * @param at log position of the change's first operation; deletes come before puts
  * @param present the entry of each of its paths directly after the change, or in the snapshot with which this node has skipped the change.

@@ -14,7 +14,7 @@ import java.util.concurrent.Executor;
 import java.util.function.Function;
 
 /**
- * The parts of one group on this node that the calls of the API work with. Not for programs.
+ * The parts of one group on this node that the calls of the API work with.
  *
  * @param self this node, the origin of the files that are put here
  * @param manifest this node's copy of the manifest

@@ -8,7 +8,7 @@ import java.nio.channels.SeekableByteChannel;
 import java.nio.file.Path;
 
 /**
- * The bytes of a put, and the check that no other program changed them while they were read. Not for programs.
+ * The bytes of a put, and the check that no other program changed them while they were read.
  *
  * @param sizeHint 0 if the size is unknown
  */

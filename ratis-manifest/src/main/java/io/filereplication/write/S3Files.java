@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The rules by which every change and every command respects the data of the S3 endpoint. Not for programs.
+ * The rules by which every change and every command respects the data of the S3 endpoint.
  *
  * <p>The package {@code s3} defines the formats, in {@code Metadata} and {@code ObjectName}. The rules are here because they also hold on
  * nodes without an endpoint.

@@ -9,7 +9,7 @@ import java.nio.file.attribute.BasicFileAttributes;
 
 /**
  * The attributes of a put's source file before the first byte was read. If another program modifies the source during the read, the copy
- * may be inconsistent and must not be registered. Not for programs.
+ * may be inconsistent and must not be registered.
  *
  * @param path may be a symbolic link
  * @param identity device, inode, size and modification time, such as {@code (dev=801,ino=1835023) 5000000 2026-11-22T08:15:30.123456789Z};

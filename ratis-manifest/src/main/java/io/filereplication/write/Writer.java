@@ -41,7 +41,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers. Not for programs.
+ * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers.
  *
  * <p>One log entry is in flight at a time, because a leader change could reorder several. Changes that are submitted meanwhile share the
  * next entry, and so do the changes that the {@link Combiner} defers. The writer sends the same bytes again until this node's own

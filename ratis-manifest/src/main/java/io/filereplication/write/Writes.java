@@ -19,7 +19,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
-/** The calls of {@link FileReplication} that change files, on a real node. Each makes a {@link LocalFileChange}. Not for programs. Thread-safe. */
+/** The calls of {@link FileReplication} that change files, on a real node. Each makes a {@link LocalFileChange}. Thread-safe. */
 public abstract class Writes implements FileReplication, AutoCloseable {
     protected final LocalNode node;
     protected final Supplier<CompletableFuture<Void>> barrier;

@@ -19,7 +19,6 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -61,20 +60,6 @@ class LibraryJarTest {
                 .noneMatch(this::isExcluded)
                 .allMatch(name -> name.matches(
                         "(java|jdk\\.net|io\\.filereplication|org\\.apache\\.ratis|org\\.slf4j|org\\.jspecify)\\..*"));
-    }
-
-    @Test
-    void eachPublicClassOfTheControlSocketSaysThatItIsNoApi() throws IOException {
-        Path sources = Path.of("src/main/java");
-        try (Stream<Path> files = Files.walk(sources.resolve("io/filereplication/node"))) {
-            for (Path file : files.filter(Files::isRegularFile).toList()) {
-                String source = Files.readString(file);
-                if (source.contains("\npublic ")
-                        && !isExcluded(sources.relativize(file).toString().replace(".java", ""))) {
-                    assertThat(source).as(file.toString()).contains("Not for programs.");
-                }
-            }
-        }
     }
 
     /** Loads this library anew, without the classes that the jar lacks, and records their names. */

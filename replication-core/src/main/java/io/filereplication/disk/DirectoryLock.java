@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * An exclusive lock on a directory, such as a storage root. A file lock excludes other processes, and a static set excludes other users in
- * this process. The operating system releases the lock at the latest when the process ends. Not for programs.
+ * this process. The operating system releases the lock at the latest when the process ends.
  *
  * <p>The set is checked first. If a process closes any descriptor of a file, POSIX releases all its locks on that file. A second attempt to
  * open the lock file would therefore release the first lock.

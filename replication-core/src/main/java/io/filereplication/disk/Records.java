@@ -21,7 +21,7 @@ import java.util.TreeMap;
 import java.util.zip.CRC32C;
 
 /**
- * The encoding that the journal and the lists of the trash share. Not for programs. All numbers are big-endian.
+ * The encoding that the journal and the lists of the trash share. All numbers are big-endian.
  *
  * <pre>
  *   a record            length (4 bytes), CRC32C (4), payload

@@ -6,7 +6,6 @@
  *
  * <p><b>Invariant:</b> every access stays below the storage root, and no symbolic link is followed.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.disk;
-
-import org.jspecify.annotations.NullMarked;

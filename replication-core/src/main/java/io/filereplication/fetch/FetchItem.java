@@ -1,10 +1,16 @@
 package io.filereplication.fetch;
 
 import io.filereplication.FileEntry;
+import io.filereplication.Internal;
 import io.filereplication.NodeId;
+import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.StorageException;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.fetch.FetchException.Kind;
+import io.filereplication.log.Reasons;
+import java.io.IOException;
+import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.util.Objects;
 import java.util.function.BooleanSupplier;
@@ -20,8 +26,7 @@ import org.jspecify.annotations.Nullable;
  *     size
  * @param hasher has hashed exactly the bytes in {@code destination}, before and after the fetch. Do not use it any more after a checksum
  *     mismatch or a failure of this node's disk
- * @param cancelled polled at every frame and every 100 ms. When it returns true, the fetch ends with
- *     {@link FetchException.Kind#CANCELLED}
+ * @param cancelled true once the file is no longer needed. A fetcher polls this, and then fails with {@link FetchException.Kind#CANCELLED}
  * @param stripes further peers that send ranges of a file that is fetched alone, or null. Only failures of the fetch's own peer are its
  *     outcome, except for a checksum mismatch, which is the fault of {@link Stripes#sender}
  * @param end the offset at which the fetch ends: the size of the file, or a chunk boundary of an upload, which may grow meanwhile
@@ -29,17 +34,19 @@ import org.jspecify.annotations.Nullable;
  */
 public record FetchItem(
         FileEntry entry,
-        PartialFile destination,
-        PrefixHasher hasher,
+        @Internal PartialFile destination,
+        @Internal PrefixHasher hasher,
         BooleanSupplier cancelled,
-        @Nullable Stripes stripes,
-        LongSupplier end,
-        LongConsumer onAppended) {
+        @Internal @Nullable Stripes stripes,
+        @Internal LongSupplier end,
+        @Internal LongConsumer onAppended) {
     /** Creates an item that comes from one peer. */
+    @Internal
     public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
         this(entry, destination, hasher, cancelled, null, entry::sizeBytes, bytes -> {});
     }
 
+    @Internal
     public FetchItem {
         Objects.requireNonNull(entry, "entry");
         Objects.requireNonNull(cancelled, "cancelled");
@@ -50,16 +57,51 @@ public record FetchItem(
     }
 
     /** Returns a copy with these stripes. */
+    @Internal
     public FetchItem with(@Nullable Stripes others) {
         return new FetchItem(entry, destination, hasher, cancelled, others, end, onAppended);
     }
 
     /** Returns a copy that ends at the chunk boundary {@code offset}. */
+    @Internal
     public FetchItem upTo(LongSupplier offset) {
         return new FetchItem(entry, destination, hasher, cancelled, stripes, offset, onAppended);
     }
 
+    /**
+     * Reads the rest of the file from {@code in}, which begins at {@link #offset}, and stores it. Reads nothing beyond the size of the entry,
+     * and does not close the stream. If the stream fails or ends early, the next fetch continues after the last complete MiB.
+     */
+    public FetchOutcome receive(InputStream in) {
+        long begun = offset();
+        byte[] chunk = new byte[(int) Math.min(PrefixDigests.CHUNK_BYTES, entry.sizeBytes())];
+        try {
+            while (offset() < entry.sizeBytes()) {
+                int length = (int) Math.min(chunk.length, entry.sizeBytes() - offset());
+                if (cancelled.getAsBoolean()) {
+                    return failed(Kind.CANCELLED, "the fetch was cancelled", begun);
+                } else if (in.readNBytes(chunk, 0, length) < length) {
+                    return failed(Kind.UNREACHABLE, "the stream ended early", begun);
+                }
+                append(ByteBuffer.wrap(chunk, 0, length));
+                hasher.update(ByteBuffer.wrap(chunk, 0, length));
+            }
+        } catch (IOException e) {
+            return failed(Kind.UNREACHABLE, Reasons.of(e), begun);
+        } catch (StorageException e) {
+            return new FetchOutcome.NotStored(e, offset() - begun);
+        }
+        return entry.hasContent(hasher.digestSoFar(), offset())
+                ? new FetchOutcome.Received(offset() - begun)
+                : failed(Kind.CHECKSUM_MISMATCH, "the bytes have another SHA-256", begun);
+    }
+
+    private FetchOutcome failed(Kind kind, String reason, long begun) {
+        return new FetchOutcome.Failed(new FetchException(kind, entry.version() + ": " + reason), offset() - begun);
+    }
+
     /** Appends verified bytes to the destination, and reports them. */
+    @Internal
     public void append(ByteBuffer... parts) throws StorageException {
         long bytes = PartialFile.remaining(parts);
         destination.append(parts);
@@ -67,6 +109,7 @@ public record FetchItem(
     }
 
     /** The peer that sent the latest chunk in a fetch from {@code peer}. */
+    @Internal
     public NodeId sender(NodeId peer) {
         return stripes == null ? peer : stripes.sender();
     }

@@ -7,9 +7,10 @@ import java.util.List;
 /**
  * Fetches files from one peer. Thread-safe: several workers of the puller call it at once.
  *
- * <p>Blocks the calling worker within configurable timeouts: 10 s to connect, 15 s for the first response, 60 s without
- * progress. An interrupt ends the call promptly.
+ * <p>A program's fetcher opens a stream at {@link FetchItem#offset}, and passes it to {@link FetchItem#receive}. It authenticates its peers
+ * itself. A call may block, but needs its own timeouts, and must end promptly after an interrupt.
  */
+@FunctionalInterface
 public interface Fetcher extends AutoCloseable {
     /**
      * Fetches {@code items} from {@code peer}: one file of any size, or up to {@link #MAX_BATCH} small files in one exchange.
@@ -19,11 +20,11 @@ public interface Fetcher extends AutoCloseable {
     List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException;
 
     /** Tells {@code peer} that it sent bad bytes of this version, so that the peer verifies its copy at once. A failure to tell the peer is ignored. */
-    void reportMismatch(NodeId peer, FileEntry entry) throws InterruptedException;
+    default void reportMismatch(NodeId peer, FileEntry entry) throws InterruptedException {}
 
     /** Aborts all running fetches and closes the connections. Idempotent. */
     @Override
-    void close();
+    default void close() {}
 
     /** The maximum number of items in one exchange. */
     int MAX_BATCH = 256;

@@ -11,7 +11,6 @@
  * <p><b>Invariant:</b> bytes are appended to a partial file only after their frame was authenticated and their hash matched the digest in
  * that frame.
  */
-@NullMarked
+@io.filereplication.Internal(except = {Fetcher.class, FetchItem.class, FetchOutcome.class, FetchException.class})
+@org.jspecify.annotations.NullMarked
 package io.filereplication.fetch;
-
-import org.jspecify.annotations.NullMarked;

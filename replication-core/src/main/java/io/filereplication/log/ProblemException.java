@@ -4,7 +4,7 @@ import io.filereplication.Problem;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
-/** A failure that is a {@link Problem}, or the cause of one. The command line adds its way out by the code. Not for programs. */
+/** A failure that is a {@link Problem}, or the cause of one. The command line adds its way out by the code. */
 public final class ProblemException extends IOException {
     private static final long serialVersionUID = 1L;
 

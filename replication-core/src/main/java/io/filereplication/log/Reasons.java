@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Formats an exception for use in a human-readable message: one line, without Java class names. Never append a
- * {@link Throwable} to a message. Not for programs.
+ * {@link Throwable} to a message.
  *
  * <pre>
  *   CompletionException(IOException("n2 is busy"))     n2 is busy

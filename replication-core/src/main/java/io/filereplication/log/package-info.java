@@ -11,7 +11,6 @@
  * <p><b>Neighbours:</b> uses {@code time}. Used by {@code store}, {@code fetch}, {@code serve}, {@code pull} and the module
  * above.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.log;
-
-import org.jspecify.annotations.NullMarked;

@@ -3,6 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
+import io.filereplication.Internal;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles.Switched;
 import java.util.ArrayDeque;
@@ -19,6 +20,7 @@ import org.slf4j.LoggerFactory;
  * Delivers events to the application's {@link FileEvents}, in order. A separate thread calls the application's code, so a slow application
  * delays only its own events. Thread-safe; adding an event never blocks.
  */
+@Internal
 public final class Announcements {
     private static final Logger LOG = LoggerFactory.getLogger(Announcements.class);
 
@@ -38,6 +40,7 @@ public final class Announcements {
     private boolean announcedReady;
 
     /** {@code executor} runs the calls of {@code events}. */
+    @Internal
     public Announcements(FileEvents events, Executor executor, NodeLog log) {
         this.events = events;
         this.executor = executor;

@@ -2,6 +2,7 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Internal;
 import io.filereplication.store.LocalFiles;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Used by one thread. No method blocks or does I/O.
  */
+@Internal
 public final class PinnedFiles implements AutoCloseable {
     /** Limits the work of one poll. The puller queues the files that are still registered without a poll. */
     private static final int MAX_OFFERS = 1_000;

@@ -1,36 +1,52 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.FileToHold;
 import io.filereplication.FileVersion;
+import io.filereplication.GroupId;
 import io.filereplication.HoldAnswer;
+import io.filereplication.Internal;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
+import io.filereplication.PeerResolver;
+import io.filereplication.StorageException;
+import io.filereplication.disk.LocalDisk;
+import io.filereplication.fetch.Fetcher;
+import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.time.Scheduler;
+import io.filereplication.time.ThreadScheduler;
+import io.filereplication.time.WorkerPool;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Random;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.LongFunction;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Replicates every registered file to this node and removes deleted files. There is one puller for each group on a node.
- *
- * <p>This class is the entry point for other threads. It passes their calls to the {@link Owner} as events, and {@link Pulls} acts on them.
+ * Replicates every registered file to this node and removes deleted files. The plugin has one puller for each group. A program with its own
+ * transport creates one with {@link #open}.
  *
  * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged} may be called on the
- * apply thread and under Ratis's locks: they never block and do no I/O. The work runs on the host's {@link Scheduler}.
+ * apply thread and under Ratis's locks: they never block and do no I/O.
  *
  * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the memory. Files that
  * do not fit are counted as deferred, and a later scan finds them.
@@ -54,6 +70,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     private final CompletableFuture<Void> opened;
     private final AtomicReference<Life> life = new AtomicReference<>(Life.NEW);
 
+    private final Closer owned = new Closer("puller");
+
     // Tests inspect the fields that are not private.
     final PullParts parts;
     final Owner owner;
@@ -68,6 +86,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     private final Scrub scrub;
 
     /** Creates a puller that does nothing before {@link #start()}. The puller does not close the objects that it is given. */
+    @Internal
     public Puller(PullerConfig config, ManifestView manifest, LocalFiles files, PullerPeers peers, PullerHost host) {
         this.manifest = manifest;
         this.files = files;
@@ -103,6 +122,74 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         files.watchKept((path, isPublishable) -> owner.post(() -> pulls.onKeptChanged(path, isPublishable)));
     }
 
+    /**
+     * Opens the directory {@code root}, and creates a puller that keeps the files of {@code manifest} there. Add the puller to the listeners
+     * of the manifest, and then call {@link #start()}. Closing the puller releases the directory, and does not close {@code fetcher}.
+     *
+     * @param config needs a {@link PullerConfig#group}
+     * @param events hears of the published and removed files, or is {@link FileEvents#NONE}
+     * @throws StorageException if the directory is not usable, is in use, or has the files of another group
+     */
+    public static Puller open(
+            PullerConfig config,
+            ManifestView manifest,
+            Path root,
+            Fetcher fetcher,
+            PeerResolver resolver,
+            FileEvents events)
+            throws StorageException {
+        PullerPeers peers = new PullerPeers(fetcher, resolver, Set::of);
+        return open(
+                config,
+                manifest,
+                root,
+                peers,
+                events,
+                new ThreadScheduler(config.selfNodeId() + "-pull", config.threads()));
+    }
+
+    static Puller open(
+            PullerConfig config,
+            ManifestView manifest,
+            Path root,
+            PullerPeers peers,
+            FileEvents events,
+            Scheduler scheduler)
+            throws StorageException {
+        AtomicReference<Puller> made = new AtomicReference<>();
+        Closer resources = new Closer(root.toString());
+        try {
+            WorkerPool callbacks = new WorkerPool(config.selfNodeId() + "-callbacks");
+            resources.add(callbacks::releaseIdleWorkers);
+            resources.add(scheduler);
+            GroupId group = Optional.ofNullable(config.group())
+                    .orElseThrow(() -> new IllegalArgumentException("group is missing"));
+            CompletableFuture<Void> now = CompletableFuture.completedFuture(null);
+            InstantSource clock = InstantSource.system();
+            // This puller promises no file to a peer and cannot write to the log, so it counts its own rounds.
+            AtomicLong round = new AtomicLong();
+            LongFunction<CompletableFuture<?>> endRound = over -> now.thenRun(round::incrementAndGet);
+            var ofStore = new StoreHost(
+                    group,
+                    config.selfNodeId(),
+                    manifest,
+                    StoreHost.Wanted.by(made::get),
+                    round::get,
+                    endRound,
+                    scheduler,
+                    clock);
+            var host = new PullerHost(now, events, callbacks.newExecutor("events", 1), scheduler, clock, new Random());
+            Store store = resources.add(Store.open(resources.add(LocalDisk.open(root)), ofStore, Store.MAX_PUTS));
+            Puller puller = new Puller(config, manifest, store, peers, host);
+            puller.owned.add(resources);
+            made.set(puller);
+            return puller;
+        } catch (Throwable e) {
+            resources.close();
+            throw e;
+        }
+    }
+
     /** The owner runs this after each event. Each part starts the worker that its state calls for. */
     private void startWork() {
         readiness.startWork();
@@ -112,7 +199,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Starts the puller. Pulling and removing begin when this process's writer session is open, see {@link PullerHost#opened()}.
+     * Starts the puller. The manifest of {@link #open} must be current by now, because the puller removes the files that the manifest lacks.
      * Idempotent; returns at once.
      *
      * @throws IllegalStateException after {@link #close()}
@@ -142,6 +229,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
             });
             pulls.prefetches.close();
             parts.waiters().close();
+            owned.close();
         }
     }
 
@@ -255,22 +343,26 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /** Sets whether new log entries reach this node and its disk; initially true. While they do not, {@link #fullyCaughtUp} is false. */
+    @Internal
     public void followsLog(boolean now) {
         readiness.followsLog(now);
     }
 
     /** Returns true if this node should have the file: the filter wants it, or this node wrote it. */
     @Override
+    @Internal
     public boolean wants(FileEntry entry) {
         return parts.selection().wants(entry);
     }
 
     @Override
+    @Internal
     public boolean isChanging(FilePath path) {
         return changes.has(path);
     }
 
     @Override
+    @Internal
     public List<FileEntry> awaited(FilePath path) {
         return Stream.concat(changes.awaited(path).stream(), parts.pins().at(path).stream())
                 .toList();
@@ -329,6 +421,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * @return false if this node does not want the file
      */
     @Override
+    @Internal
     public boolean verifySoon(FileEntry entry) {
         if (!wants(entry)) {
             return false;
@@ -352,6 +445,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /** Like {@link #awaitLocal} for an entry that is applied here. Also completes if it is replaced, deleted or excluded before it is published. */
+    @Internal
     public CompletableFuture<FileEntry> awaitPut(FileEntry entry) {
         CompletableFuture<FileEntry> future = parts.waiters().await(entry);
         if (files.isPublished(entry)) {
@@ -374,6 +468,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /** Like {@link #awaitLocal}, but does not trust the journal: the file is hashed first, and pulled again if it is damaged. */
+    @Internal
     public CompletableFuture<FileEntry> awaitVerified(FileEntry entry) {
         CompletableFuture<FileEntry> future = parts.waiters().await(entry.path(), entry.contentLsn());
         var unused = verifySoon(entry);
@@ -381,6 +476,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /** Pulls the file of {@code entry} before all files that wait in the queue, unless its bytes are here or it is unwanted. Never blocks. */
+    @Internal
     public void hurry(FileEntry entry) {
         owner.post(() -> {
             // A switch publishes a kept file, so this order cannot miss the bytes.
@@ -397,11 +493,13 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      *
      * @return a response for each file, in order
      */
+    @Internal
     public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) {
         return holds.respond(requester, files);
     }
 
     /** Fetches and keeps these versions until the result is closed. {@code entries} are in path order. Never blocks. */
+    @Internal
     public PinnedFiles pin(List<FileEntry> entries) {
         return new PinnedFiles(entries, parts, pulls);
     }
@@ -409,6 +507,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     // State and statistics.
 
     /** Returns true once this process's writer session is open. Until then the manifest may be older than the files, and nothing is pulled. */
+    @Internal
     public boolean isPulling() {
         return life.get() == Life.OPEN;
     }
@@ -416,7 +515,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     /**
      * Returns true if this process has applied everything that was committed before it started, and every file that the first scan found
      * missing is here. An installed snapshot makes this false until a new scan has finished and its files are here. Ordinary pulls do not.
-     * False while the node does not follow the log, see {@link #followsLog}, and while a complete file cannot be renamed to its path.
+     * False while the node does not follow the log, and while a complete file cannot be renamed to its path.
      * Lock-free.
      */
     public boolean fullyCaughtUp() {
@@ -451,7 +550,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }));
     }
 
-    /** Returns 0 unless files are being published or removed, and otherwise a number that changes with each such step. Not for programs. */
+    /** Returns 0 unless files are being published or removed, and otherwise a number that changes with each such step. */
+    @Internal
     public long switching() {
         return owner.read(() -> pulls.publishing.job() + removals.slot.job());
     }
@@ -479,7 +579,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .toList());
     }
 
-    /** The reason why this node currently removes no files, if there is one; see {@link LocalFiles#distrust}. */
+    /** The reason why this node currently removes no files, if there is one: for example, the files are newer than the manifest. */
     public Optional<String> problem() {
         return Optional.ofNullable(files.distrust());
     }

@@ -13,13 +13,13 @@ import org.jspecify.annotations.Nullable;
  * The settings of a puller. Begin with {@link #defaults()}. A missing node id or a number out of range is an {@link
  * IllegalArgumentException} that names it. The plugin takes the values from {@code FileReplicationConfigKeys}, which describes those that are not listed here.
  *
- * @param group the group of these files, for log lines
+ * @param group the group of these files. {@link Puller#open} needs it
  * @param timings receives the duration of each step of a pull
  * @param filter selects the files for this node
  * @param waitingSize how many pulls may wait for a retry. A later scan finds the rest
  * @param maxBackoff the longest pause between attempts
  * @param maxFailedBackoff the longest pause after a pull counts as failed
- * @param progressTimeout the puller does not apply this itself: pass it to the fetcher, with {@link FetchConfig#withProgressTimeout}
+ * @param progressTimeout the longest time without progress in a fetch. The fetcher must apply it, because the puller does not
  */
 public record PullerConfig(
         NodeId selfNodeId,

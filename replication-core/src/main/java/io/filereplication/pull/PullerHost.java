@@ -1,6 +1,7 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEvents;
+import io.filereplication.Internal;
 import io.filereplication.time.Scheduler;
 import java.time.InstantSource;
 import java.util.Objects;
@@ -22,6 +23,7 @@ import java.util.random.RandomGenerator;
  * @param wallClock used only for times in the statistics, and to decide when a scrub is due after a restart
  * @param random for jitter. Need not be thread-safe if it has no other user
  */
+@Internal
 public record PullerHost(
         CompletableFuture<Void> opened,
         FileEvents events,
@@ -29,6 +31,7 @@ public record PullerHost(
         Scheduler scheduler,
         InstantSource wallClock,
         RandomGenerator random) {
+    @Internal
     public PullerHost {
         Objects.requireNonNull(opened, "opened");
         Objects.requireNonNull(events, "events");

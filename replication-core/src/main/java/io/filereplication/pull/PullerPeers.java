@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import io.filereplication.Internal;
 import io.filereplication.Membership;
 import io.filereplication.PeerResolver;
 import io.filereplication.fetch.Fetcher;
@@ -15,16 +16,19 @@ import org.jspecify.annotations.Nullable;
  * @param membership the members. A file is unavailable if none of them has it
  * @param routes chooses relays and the members to catch up from, ahead of the resolver's peers. Null if the resolver alone decides, because it is a program's own
  */
+@Internal
 public record PullerPeers(
         Fetcher fetcher,
         PeerResolver resolver,
         Membership membership,
         @Nullable Routes routes) {
     /** Creates peers that are tried in the order of {@code resolver} alone. */
+    @Internal
     public PullerPeers(Fetcher fetcher, PeerResolver resolver, Membership membership) {
         this(fetcher, resolver, membership, null);
     }
 
+    @Internal
     public PullerPeers {
         Objects.requireNonNull(fetcher, "fetcher");
         Objects.requireNonNull(resolver, "resolver");

@@ -19,7 +19,5 @@
  * memory. The store checks the manifest again before it publishes or removes a single file. For paths that change together, {@code
  * PendingChanges} decides.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.pull;
-
-import org.jspecify.annotations.NullMarked;

@@ -6,7 +6,6 @@
  *
  * <p><b>Invariant:</b> an unauthenticated sender gets the uniform rejection and learns nothing.
  */
-@NullMarked
+@io.filereplication.Internal(except = {ServeStats.class, PeerServeStats.class})
+@org.jspecify.annotations.NullMarked
 package io.filereplication.serve;
-
-import org.jspecify.annotations.NullMarked;

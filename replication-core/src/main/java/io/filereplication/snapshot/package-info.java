@@ -7,7 +7,6 @@
  *
  * <p><b>Invariant:</b> a snapshot counts as ready only when all its files are verified, durable, and in their place.
  */
-@NullMarked
+@io.filereplication.Internal(except = SnapshotDownload.Progress.class)
+@org.jspecify.annotations.NullMarked
 package io.filereplication.snapshot;
-
-import org.jspecify.annotations.NullMarked;

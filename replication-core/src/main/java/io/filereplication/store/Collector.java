@@ -164,7 +164,7 @@ final class Collector {
     void removed(List<Kept> files) {
         if (!files.isEmpty()) {
             kept.spreadStale(files.stream().filter(Collector::isLost), this::isRegistered);
-            planFor(files, host.manifest().round());
+            planFor(files, host.round().getAsLong());
         }
     }
 
@@ -174,7 +174,7 @@ final class Collector {
         if (kept.get(used.name()) == null || !isAllowed()) {
             return;
         }
-        long round = host.manifest().round();
+        long round = host.round().getAsLong();
         Kept known = kept.get(used.name());
         Kept file = known == null ? null : losses.review(known);
         if (file != null
@@ -188,7 +188,7 @@ final class Collector {
 
     /** Ends the current round soon, and collects. */
     void hurry() {
-        plan(URGENT_ROUND, host.manifest().round());
+        plan(URGENT_ROUND, host.round().getAsLong());
     }
 
     // Kinds of files.
@@ -308,7 +308,7 @@ final class Collector {
                 log.failure(LOG, "cannot fsync the directory of a published file; will retry", e);
                 plan(ROUND, Kept.NEVER);
             }
-            long round = host.manifest().round();
+            long round = host.round().getAsLong();
             List<Kept> unneeded = unneeded();
             trash.expire();
             removeAll(unneeded.stream().filter(file -> file.isFree(round)).toList(), round);
@@ -585,7 +585,7 @@ final class Collector {
         if (due == null) {
             return;
         }
-        if (host.manifest().round() > due.round()) {
+        if (host.round().getAsLong() > due.round()) {
             collectSoon();
             return;
         }

@@ -156,7 +156,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
-            boolean hasEnded = host.manifest().round() > round;
+            boolean hasEnded = host.round().getAsLong() > round;
             collector.collectNow();
             return hasEnded || !hasGarbage;
         }

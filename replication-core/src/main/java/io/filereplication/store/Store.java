@@ -589,7 +589,7 @@ public final class Store implements LocalFiles {
     private long promisePublished(FileEntry entry) throws StorageException {
         // Read first: a file that loses its path after this moment is kept as if it had been promised in this round or
         // later.
-        long before = manifest.round();
+        long before = parts.host().round().getAsLong();
         PublishedFile file = contents.lookUp(entry) == Presence.HERE ? journal.get(entry.path()) : null;
         if (file == null || !file.has(entry)) {
             return Kept.NEVER;

@@ -10,6 +10,7 @@ import java.time.InstantSource;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongFunction;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /**
@@ -19,6 +20,7 @@ import java.util.function.Supplier;
  * @param self this node, for the log
  * @param manifest the registered files
  * @param wanted selects the files that this node needs
+ * @param round the current round, see {@link ManifestView#round}
  * @param endRound writes the end of this round into the log; completes when that entry is applied here. Must not block, or need a thread that
  *     writes files, because those may wait for it
  * @param scheduler runs background tasks and parallel fsyncs, and creates locks
@@ -29,9 +31,22 @@ public record StoreHost(
         NodeId self,
         ManifestView manifest,
         Wanted wanted,
+        LongSupplier round,
         LongFunction<CompletableFuture<?>> endRound,
         Scheduler scheduler,
         InstantSource clock) {
+    /** Creates a host whose rounds are those of the manifest. */
+    public StoreHost(
+            GroupId group,
+            NodeId self,
+            ManifestView manifest,
+            Wanted wanted,
+            LongFunction<CompletableFuture<?>> endRound,
+            Scheduler scheduler,
+            InstantSource clock) {
+        this(group, self, manifest, wanted, manifest::round, endRound, scheduler, clock);
+    }
+
     /** Selects the files that this node needs. Must not do I/O, because the apply thread also calls it. */
     @FunctionalInterface
     public interface Wanted {

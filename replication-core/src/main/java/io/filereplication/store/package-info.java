@@ -9,7 +9,6 @@
  * ({@code KeptFiles}), and only the log says what is lost ({@code Losses}). {@code Collector} releases a name when its claims have ended, and
  * {@code FreeSpace} decides what gives way to a new file.
  */
-@NullMarked
+@io.filereplication.Internal(except = LocalFiles.Surplus.class)
+@org.jspecify.annotations.NullMarked
 package io.filereplication.store;
-
-import org.jspecify.annotations.NullMarked;

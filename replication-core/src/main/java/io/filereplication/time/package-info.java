@@ -6,7 +6,6 @@
  * <p><b>Invariant:</b> the core reads clocks, starts threads, sleeps and waits for tasks only through
  * {@link io.filereplication.time.Scheduler}.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.time;
-
-import org.jspecify.annotations.NullMarked;

@@ -46,7 +46,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The deleted and replaced files that no log entry needs any more, and that a user can still restore. Not for programs.
+ * The deleted and replaced files that no log entry needs any more, and that a user can still restore.
  *
  * <pre>
  *   trash/17/list    the entries of up to 10,000 files that arrived together ({@link TrashList})

@@ -6,7 +6,6 @@
  *
  * <p><b>Invariant:</b> a list is durable before its first file arrives, and is never changed.
  */
-@NullMarked
+@io.filereplication.Internal
+@org.jspecify.annotations.NullMarked
 package io.filereplication.trash;
-
-import org.jspecify.annotations.NullMarked;

@@ -39,7 +39,7 @@ import org.bouncycastle.crypto.ec.CustomNamedCurves;
 import org.bouncycastle.math.ec.FixedPointCombMultiplier;
 
 /**
- * Derives one P-256 key pair for TLS from each secret of a cluster. Not for programs.
+ * Derives one P-256 key pair for TLS from each secret of a cluster.
  *
  * <p>All nodes derive the same pairs, so a peer that signs a handshake with one of them has proven that secret. The derivation is a format
  * that every later build must keep:

@@ -13,7 +13,6 @@
  * <p><b>Invariant:</b> no field is used before the MAC over the whole message was verified, and no length is used
  * before it was checked.
  */
-@NullMarked
+@io.filereplication.Internal(except = {ClusterSecrets.class, ProofFailure.class, RefusalCode.class})
+@org.jspecify.annotations.NullMarked
 package io.filereplication.wire;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,3 @@
 /** Makes, checks and prunes backups, and brings files back from a backup or from the trash: {@code backup} and {@code restore}. */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.cli.backup;
-
-import org.jspecify.annotations.NullMarked;

@@ -4,7 +4,5 @@
  * <p>A command collects each {@link io.filereplication.cli.change.Operation} in {@link io.filereplication.cli.change.Parts}, and
  * {@link io.filereplication.cli.change.Commit} sends them to the node.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.cli.change;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,3 @@
 /** Observes and operates a running cluster: {@code status}, {@code verify}, {@code catch-up} and {@code member}. */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.cli.cluster;
-
-import org.jspecify.annotations.NullMarked;

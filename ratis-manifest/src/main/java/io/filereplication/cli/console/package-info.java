@@ -3,7 +3,5 @@
  *
  * <p><b>Invariant:</b> no name can control the terminal, because {@link io.filereplication.cli.console.Streams} escapes all text.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.cli.console;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,5 +1,3 @@
 /** Reads the manifest and the files: {@code ls}, {@code stat}, {@code du}, {@code get} and {@code view}. */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.cli.read;
-
-import org.jspecify.annotations.NullMarked;

@@ -2,7 +2,5 @@
  * The base of the commands that talk to a running node: the options that find the node, lookups in its manifest, and
  * {@link io.filereplication.cli.session.Spool} for lists that are larger than the heap.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.cli.session;
-
-import org.jspecify.annotations.NullMarked;

@@ -9,7 +9,7 @@ import java.time.Instant;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A directory with the files of one log index under their paths, and the {@link BackupList} of their entries. Not for programs. The record has the first line
+ * A directory with the files of one log index under their paths, and the {@link BackupList} of their entries. The record has the first line
  * of that list.
  *
  * <p>The files are plain, so any tool can read them, and the next backup can share them through hard links. Files that are named by their

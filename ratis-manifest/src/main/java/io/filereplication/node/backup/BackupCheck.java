@@ -18,7 +18,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 
 /**
- * Compares files of backups with their entries, by hashing. Not for programs. Sizes and times prove nothing, because a disk changes bytes without them. A
+ * Compares files of backups with their entries, by hashing. Sizes and times prove nothing, because a disk changes bytes without them. A
  * large file that several backups share is hashed once. Not thread-safe.
  */
 public final class BackupCheck {

@@ -34,7 +34,7 @@ import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes the list of a backup, and reads it one entry at a time, so that its size does not matter. Not for programs. Not thread-safe.
+ * Writes the list of a backup, and reads it one entry at a time, so that its size does not matter. Not thread-safe.
  *
  * <pre>
  *   .filereplication/files

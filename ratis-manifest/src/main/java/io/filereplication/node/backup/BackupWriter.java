@@ -41,7 +41,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes a {@link Backup}. Not for programs. On the file system of the node's files, it consists of hard links. On another one, each file comes from the
+ * Writes a {@link Backup}. On the file system of the node's files, it consists of hard links. On another one, each file comes from the
  * first of these that has it: an interrupted backup, a hard link to an earlier backup, a copy from the node. Every file is hashed,
  * wherever it comes from, and a damaged one is replaced by a copy.
  *

@@ -25,7 +25,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The directory of all backups, and the names in it. Not for programs. Anything with another name is never chosen and never deleted.
+ * The directory of all backups, and the names in it. Anything with another name is never chosen and never deleted.
  *
  * <pre>
  *   2026-12-24T18-59-53Z/               a backup

@@ -4,7 +4,5 @@
  * <p><b>Invariant:</b> a directory has the name of a backup only while it is complete and durable, and each of its files was hashed before
  * it got that name.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.node.backup;
-
-import org.jspecify.annotations.NullMarked;

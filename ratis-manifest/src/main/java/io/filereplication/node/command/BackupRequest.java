@@ -42,7 +42,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
             new Waiting(group, conversation).awaitCurrent();
             requireOwnHistory();
         }
-        try (PendingView pending = ViewRequest.begin(group, request.getPrefix())) {
+        try (PendingView pending = group.localFiles().beginView(request.getPrefix())) {
             if (request.getLocal()
                     && (!pending.canProceed() || ViewRequest.await(pending, null, deadline, conversation) == null)) {
                 pending.choosePublished();

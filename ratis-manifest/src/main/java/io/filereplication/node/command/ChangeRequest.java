@@ -11,7 +11,6 @@ import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
-import io.filereplication.client.LocalFileReplication;
 import io.filereplication.manifest.ManifestCodec;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -234,11 +233,10 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
             throws CommandFailure, StorageException {
         List<FileEntry> wanted =
                 kept.stream().map(each -> ManifestCodec.entry(each.getEntry())).toList();
-        LocalFileReplication files = (LocalFileReplication) group.files();
         for (int i = 0; i < wanted.size(); i++) {
             FilePath path = wanted.get(i).path();
             Optional<FileEntry> present = requirePresent(path, kept.get(i).getReplaces());
-            if (files.isVersion(wanted.get(i))) {
+            if (group.localFiles().isVersion(wanted.get(i))) {
                 restored.add(new DeletedFile(wanted.get(i), Instant.now()));
                 present.ifPresent(entry -> replaced.put(path, entry));
             }
@@ -267,7 +265,7 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
     }
 
     private @Nullable DeletedFile lastDeleted(FilePath path) {
-        return ((LocalFileReplication) group.files())
+        return group.localFiles()
                 .streamDeleted(path.value())
                 .takeWhile(file -> file.entry().path().equals(path))
                 .reduce((earlier, later) -> later)

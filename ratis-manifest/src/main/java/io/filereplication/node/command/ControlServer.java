@@ -27,7 +27,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Accepts connections of commands from this user only, at most {@value #CONNECTIONS} at once, each on its own thread. Not for programs.
+ * Accepts connections of commands from this user only, at most {@value #CONNECTIONS} at once, each on its own thread.
  * Closing the server closes all connections.
  *
  * <p>If the socket's file is deleted, the server binds it again. Two nodes with the same directory do not compete for

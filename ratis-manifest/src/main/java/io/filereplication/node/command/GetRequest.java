@@ -46,7 +46,7 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
     DoneProto tree(TreeProto request) throws IOException, StorageException, InterruptedException, CommandFailure {
         Duration wait = Duration.ofMillis(request.getWaitMillis());
         awaitCurrent();
-        try (PendingView pending = ViewRequest.begin(group, request.getPrefix())) {
+        try (PendingView pending = group.localFiles().beginView(request.getPrefix())) {
             View view = ViewRequest.await(pending, null, conversation.deadline(wait), conversation);
             if (view == null) {
                 throw ExitCode.NOT_HERE.because(

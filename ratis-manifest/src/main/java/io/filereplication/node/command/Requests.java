@@ -5,7 +5,6 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
-import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.TrashRequests;
 import io.filereplication.disk.Names;
 import io.filereplication.node.control.CommandFailure;
@@ -111,12 +110,12 @@ record Requests(ReplicatedGroup group, String groupName, Path storageRoot, Conve
     }
 
     private DoneProto deleted(String prefix) throws IOException {
-        conversation.deleted(((LocalFileReplication) group.files()).streamDeleted(prefix), group.manifest()::get);
+        conversation.deleted(group.localFiles().streamDeleted(prefix), group.manifest()::get);
         return Conversation.DONE;
     }
 
     private DoneProto emptyTrash(String path) throws IOException, InterruptedException {
-        TrashRequests.Call call = ((LocalFileReplication) group.files()).beginEmptying(path);
+        TrashRequests.Call call = group.localFiles().beginEmptying(path);
         List<EmptiedTrash> results = call.poll();
         while (results == null) {
             conversation.progress("emptying the trash", 0, 0, false);
@@ -144,7 +143,7 @@ record Requests(ReplicatedGroup group, String groupName, Path storageRoot, Conve
                 .filter(Objects::nonNull)
                 .filter(entry -> !entry.path().isHidden() && !entry.path().startsWith(Names.S3_MARKERS))
                 .collect(Collectors.summarizingLong(entry -> TrashLimits.countedBytes(entry.sizeBytes())));
-        long maxBytes = ((LocalFileReplication) group.files()).trashMaxBytes();
+        long maxBytes = group.localFiles().trashMaxBytes();
         return Conversation.done(
                 ExitCode.OK,
                 Map.of("files", counted.getCount(), "counted_bytes", counted.getSum(), "max_bytes", maxBytes));

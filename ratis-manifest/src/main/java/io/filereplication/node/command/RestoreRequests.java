@@ -3,7 +3,6 @@ package io.filereplication.node.command;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
-import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.Removals;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -48,13 +47,13 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
             awaitRemovals(request.getRestoredList());
             prefix = commonPrefix(request.getRestoredList());
         }
-        conversation.deleted(((LocalFileReplication) group.files()).streamVersions(prefix), group.manifest()::get);
+        conversation.deleted(group.localFiles().streamVersions(prefix), group.manifest()::get);
         return Conversation.DONE;
     }
 
     /** A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced it. */
     private void awaitRemovals(List<String> restored) throws IOException, InterruptedException {
-        Removals removals = ((LocalFileReplication) group.files()).removals(restored);
+        Removals removals = group.localFiles().removals(restored);
         while (!removals.isOver()) {
             conversation.progress("waiting for deletes", 0, 0, false);
             conversation.pause();

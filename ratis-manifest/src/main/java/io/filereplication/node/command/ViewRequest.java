@@ -2,7 +2,6 @@ package io.filereplication.node.command;
 
 import io.filereplication.FileReplication.View;
 import io.filereplication.StorageException;
-import io.filereplication.client.LocalFileReplication;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -17,13 +16,7 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** Creates a directory with the files of one log index. */
-final class ViewRequest {
-
-    private final ReplicatedGroup group;
-
-    ViewRequest(ReplicatedGroup group) {
-        this.group = group;
-    }
+record ViewRequest(ReplicatedGroup group) {
 
     DoneProto execute(ViewProto request, Conversation conversation)
             throws StorageException, IOException, InterruptedException, CommandFailure {
@@ -33,7 +26,7 @@ final class ViewRequest {
         if (last == request.getUnless()) {
             return Conversation.done(ExitCode.OK, Map.of("switch", last));
         }
-        try (PendingView pending = begin(group, request.getPrefix())) {
+        try (PendingView pending = group.localFiles().beginView(request.getPrefix())) {
             View chosen = await(pending, null, deadline, conversation);
             long fingerprint = chosen == null ? 0 : pending.fingerprint(chosen);
             if (chosen != null && fingerprint == request.getUnlessFingerprint()) {
@@ -57,11 +50,6 @@ final class ViewRequest {
             }
             throw e;
         }
-    }
-
-    /** The API has no view that reports progress, so commands use the implementation. */
-    static PendingView begin(ReplicatedGroup group, String prefix) {
-        return ((LocalFileReplication) group.files()).beginView(prefix);
     }
 
     /** Polls until all files are here. Returns null after the deadline. */

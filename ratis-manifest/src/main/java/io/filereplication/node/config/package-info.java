@@ -3,7 +3,5 @@
  *
  * <p><b>Invariant:</b> a bad setting fails before anything starts, with a message that names the setting and its value.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.node.config;
-
-import org.jspecify.annotations.NullMarked;

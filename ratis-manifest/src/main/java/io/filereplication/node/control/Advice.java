@@ -4,7 +4,7 @@ import io.filereplication.Problem;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 
-/** Adds the commands of {@code fr} to the library's problems, whose sentences name the way out in the terms of the API. Not for programs. */
+/** Adds the commands of {@code fr} to the library's problems, whose sentences name the way out in the terms of the API. */
 public final class Advice {
     private Advice() {}
 

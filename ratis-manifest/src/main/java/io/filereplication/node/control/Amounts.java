@@ -4,7 +4,7 @@ import io.filereplication.status.NodeStatus;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 
-/** Formats sizes and durations for people. Not for programs. */
+/** Formats sizes and durations for people. */
 public final class Amounts {
     private static final String PREFIXES = "KMGTPE";
     private static final int STEP = 1024;

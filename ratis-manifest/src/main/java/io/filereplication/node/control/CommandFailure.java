@@ -2,7 +2,7 @@ package io.filereplication.node.control;
 
 import org.jspecify.annotations.Nullable;
 
-/** A command failed. Not for programs. Contains one sentence for people, with the way out, and an exit code for scripts. */
+/** A command failed. Contains one sentence for people, with the way out, and an exit code for scripts. */
 public final class CommandFailure extends Exception {
     private static final long serialVersionUID = 1L;
 

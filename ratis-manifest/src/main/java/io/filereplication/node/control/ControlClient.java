@@ -16,7 +16,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
 import org.jspecify.annotations.Nullable;
 
-/** A command's connection to a node. Not for programs. Sends one request after another and reads the replies. Not thread-safe. */
+/** A command's connection to a node. Sends one request after another and reads the replies. Not thread-safe. */
 public final class ControlClient implements AutoCloseable {
     /** Unanswered offers fit into the buffer of the socket. Otherwise both ends could block in a write. */
     private static final int MAX_OFFERED_BYTES = 4_096;

@@ -24,7 +24,7 @@ import jdk.net.ExtendedSocketOptions;
 import jdk.net.UnixDomainPrincipal;
 import org.slf4j.LoggerFactory;
 
-/** The Unix-domain socket through which commands reach a node: its access rules, and both ends of a connection. Not for programs. */
+/** The Unix-domain socket through which commands reach a node: its access rules, and both ends of a connection. */
 public final class ControlSocket {
     /** The default name of the socket in a node's directory. */
     public static final String DEFAULT_NAME = "control.socket";

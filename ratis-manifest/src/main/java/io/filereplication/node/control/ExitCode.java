@@ -2,7 +2,7 @@ package io.filereplication.node.control;
 
 import org.jspecify.annotations.Nullable;
 
-/** The exit codes of commands. Not for programs. Numbers are never reused. */
+/** The exit codes of commands. Numbers are never reused. */
 public enum ExitCode {
     OK(0, "done"),
     FAILED(1, "the command failed; the message says why"),

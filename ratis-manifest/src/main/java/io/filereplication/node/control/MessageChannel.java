@@ -10,7 +10,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.MessageLite;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A channel of length-prefixed messages. Not for programs. Each message has this form:
+ * A channel of length-prefixed messages. Each message has this form:
  *
  * <pre>
  *   at  bytes

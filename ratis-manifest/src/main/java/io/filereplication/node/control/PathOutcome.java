@@ -3,7 +3,7 @@ package io.filereplication.node.control;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
 import java.util.Arrays;
 
-/** The result of a change for a path that it does not register. Not for programs. The wire names never change. */
+/** The result of a change for a path that it does not register. The wire names never change. */
 public enum PathOutcome {
     REMOVED("removed"),
     /** The path to delete was not registered. */

@@ -7,7 +7,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 
 /**
- * Identifies the place to which a path leads in this process. Not for programs. A node in a container, or with systemd's {@code PrivateTmp}, may find another
+ * Identifies the place to which a path leads in this process. A node in a container, or with systemd's {@code PrivateTmp}, may find another
  * directory at the same path. A path that does not exist yet is identified by its nearest ancestor that does.
  *
  * <pre>

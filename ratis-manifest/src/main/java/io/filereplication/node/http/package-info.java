@@ -3,7 +3,5 @@
  *
  * <p><b>Invariant:</b> the endpoint only reads, and does not delay replication.
  */
-@NullMarked
+@org.jspecify.annotations.NullMarked
 package io.filereplication.node.http;
-
-import org.jspecify.annotations.NullMarked;
