@@ -75,9 +75,12 @@ public final class RocksStateMachine extends BaseStateMachine {
         getLifeCycle().startAndTransition(this::loadNewestCheckpoint, IOException.class);
     }
 
-    /** Ratis is about to replace the files below {@code sm}. Queries still read the old state, until {@link #reinitialize}. */
+    /**
+     * Ratis is about to replace the files below {@code sm}. Queries still read the old state, until {@link #reinitialize}. Ratis calls this on
+     * another thread, so it must wait for a checkpoint that is being loaded or written.
+     */
     @Override
-    public void pause() {
+    public synchronized void pause() {
         if (getLifeCycle().compareAndTransition(LifeCycle.State.RUNNING, LifeCycle.State.PAUSING)) {
             getLifeCycle().transition(LifeCycle.State.PAUSED);
         }
@@ -85,7 +88,7 @@ public final class RocksStateMachine extends BaseStateMachine {
 
     /** Ratis has replaced the files below {@code sm}, and deletes the log entries that led to them. It does not fsync the files. */
     @Override
-    public void reinitialize() throws IOException {
+    public synchronized void reinitialize() throws IOException {
         try (Stream<Path> files = Files.walk(snapshots)) {
             for (Path file : files.toList()) {
                 fsync(file);
@@ -151,7 +154,7 @@ public final class RocksStateMachine extends BaseStateMachine {
 
     /** Ratis calls this on the thread that applies the log, so the checkpoint has the effect of exactly the entries that its name says. */
     @Override
-    public long takeSnapshot() throws IOException {
+    public synchronized long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();
         SnapshotInfo newest = latest;
         if (getLifeCycleState() != LifeCycle.State.RUNNING || applied.getIndex() < 0) {

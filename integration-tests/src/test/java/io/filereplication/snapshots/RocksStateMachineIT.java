@@ -57,8 +57,12 @@ class RocksStateMachineIT {
 
             // Now it lives on the installed files and its own log, and later on its own checkpoints.
             cluster.restart(away);
-            cluster.writer().write(50);
             cluster.assertNothingLost();
+            // One at a time. Otherwise the member falls behind the purges, and lives on the leader's checkpoints again.
+            for (int i = 0; i < 50; i++) {
+                cluster.writer().write(1);
+                cluster.assertNothingLost();
+            }
         }
     }
 
