@@ -20,12 +20,12 @@ groups:
           and file_replication_voters_responding - 1 <= file_replication_voters / 2 and file_replication_leader == 1)
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "Writes go on, but one more failure stops them"}
+        annotations: {summary: "The group accepts writes, but one more voter failure would stop them"}
       - alert: MemberDown
         expr: max by (job, group, peer) (file_replication_member_responding) == 0
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.peer }} answers no other member"}
+        annotations: {summary: "{{ $labels.peer }} does not respond to any other member"}
       - alert: NodeDown
         expr: up == 0 and on (job, instance) last_over_time(file_replication_voters[1d])
         for: 1m
@@ -37,7 +37,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.node }} has no leader, so it gets no new files"}
 
-      # Readers miss files, or see old ones.
+      # Readers are missing files, or see outdated ones.
       - alert: FilesUnavailable
         expr: file_replication_unavailable > 0
         for: 10m
@@ -55,7 +55,7 @@ groups:
       - alert: HistoryMismatch
         expr: file_replication_problem == 1
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.node }} has files that do not fit its manifest; nothing is deleted"}
+        annotations: {summary: "{{ $labels.node }} has files that do not match its manifest; nothing is deleted"}
       - alert: StorageFull
         expr: file_replication_without_room > 0 or file_replication_disk_failing == 1 or increase(file_replication_storage_failure_total[10m]) > 0
         labels: {severity: critical}
@@ -66,7 +66,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "Something on the disk of {{ $labels.node }} blocks the paths of some files"}
 
-      # Warnings before that happens.
+      # Early warnings.
       - alert: DiskLow
         expr: file_replication_disk_free_bytes < 0.1 * file_replication_disk_bytes
         for: 5m
@@ -75,14 +75,14 @@ groups:
       - alert: TrashOverflows
         expr: increase(file_replication_trash_early_files_total[1h]) > 0
         labels: {severity: warning}
-        annotations: {summary: "Deleted files leave the trash of {{ $labels.node }} before their time, and cannot be restored there"}
-      # With TLS from the secret, another secret ends the handshake before it is counted here. MemberDown then fires.
+        annotations: {summary: "Deleted files leave the trash of {{ $labels.node }} early, and cannot be restored there"}
+      # With TLS from the secret, a wrong secret fails the TLS handshake and is not counted here. MemberDown fires instead.
       - alert: SecretsDiffer
         expr: >-
           increase(file_replication_auth_failure_total[10m]) > 0
           or increase(file_replication_serve_auth_failure_total{kind!="unknown_session"}[10m]) > 10
         labels: {severity: warning}
-        annotations: {summary: "Nodes have different secrets, or an outsider tries to connect"}
+        annotations: {summary: "Nodes have different secrets, or an outsider is trying to connect"}
       - alert: ForgedMessages
         expr: increase(file_replication_pull_rejected_total[10m]) > 0
         labels: {severity: warning}

@@ -39,7 +39,7 @@ spec:
     matchLabels:
       app: file-replication
 ---
-# A second defence beside TLS: only the nodes may reach the ports for Raft and for files. This needs a network plugin that knows policies.
+# In addition to TLS, only the nodes may reach the Raft port and the data port. This needs a network plugin that enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -83,7 +83,7 @@ spec:
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        # Otherwise each new pod gets all its files writable for the group, also those that the node keeps private.
+        # Otherwise each new pod makes all its files group-writable, including those that the node keeps private.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
@@ -104,7 +104,7 @@ spec:
             - --peer=files-0=files-0.files:6001:6002
             - --peer=files-1=files-1.files:6001:6002
             - --peer=files-2=files-2.files:6001:6002
-            # Pods that come later join the three.
+            # Additional pods join the first three.
             - --peer=$(HOSTNAME)=$(HOSTNAME).files:6001:6002
             - --join
             - --listen=0.0.0.0
@@ -123,7 +123,7 @@ spec:
                   fieldPath: metadata.name
             - name: FILEREPLICATION_DIR
               value: /raft/node
-            # Java remembers the address of a name for 30 s otherwise, and a pod returns under another address.
+            # By default, Java caches the address of a name for 30 s, but a restarted pod has a new address.
             - name: JDK_JAVA_OPTIONS
               value: -XX:MaxRAMPercentage=50 -Dsun.net.inetaddr.ttl=5
           ports:

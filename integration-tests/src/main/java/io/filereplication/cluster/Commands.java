@@ -144,7 +144,7 @@ public final class Commands implements AutoCloseable {
         return Files.writeString(home.resolve(name), text);
     }
 
-    /** {@code ID=HOST:RAFT_PORT:STREAM_PORT}, with free loopback ports that stay the same. */
+    /** {@code ID=HOST:RAFT_PORT:DATA_PORT}, with free loopback ports that stay the same. */
     public String peer(String id) {
         RaftPeer peer = cluster.member(id).peer();
         return id + "=" + peer.getAddress() + ":" + Member.port(peer.getDataStreamAddress());

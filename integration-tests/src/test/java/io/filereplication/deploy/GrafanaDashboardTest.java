@@ -53,11 +53,11 @@ class GrafanaDashboardTest {
                 .put("query", "prometheus");
         variable(variables, "group");
         variable(variables, "node");
-        row("Wake somebody", metric -> metric.act().startsWith("Page"));
+        row("Critical", metric -> metric.act().startsWith("Page"));
         row(
                 "Load",
                 metric -> metric.name().endsWith("_per_second") || metric.name().equals("missing_bytes"));
-        row("Look here if something is slow or odd", metric -> metric.act().startsWith("Look"));
+        row("Diagnostics", metric -> metric.act().startsWith("Investigate"));
         return mapper.writerWithDefaultPrettyPrinter().writeValueAsString(dashboard) + "\n";
     }
 

@@ -85,8 +85,8 @@ class OperationsTest {
     }
 
     private static String table() {
-        StringBuilder table = new StringBuilder("| metric | kind | what it is | when to look, or to page |\n")
-                .append("| --- | --- | --- | --- |\n");
+        StringBuilder table =
+                new StringBuilder("| metric | kind | meaning | when to act |\n").append("| --- | --- | --- | --- |\n");
         for (Metric metric : Catalogue.all()) {
             Metric.Description description = metric.description();
             table.append("| `").append(description.name()).append("` | ");

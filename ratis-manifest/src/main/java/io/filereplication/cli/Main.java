@@ -53,7 +53,7 @@ import picocli.CommandLine.ParseResult;
 /** The command line program. */
 @Command(
         name = "fr",
-        description = "Runs a node of a cluster that replicates files, and operates it.",
+        description = "Runs and operates the nodes of a cluster that replicates files.",
         footerHeading = "%nExamples:%n",
         footer = {
             "  fr node --dir n1 --id n1 --peer n1=127.0.0.1:6001:6002",
@@ -268,7 +268,7 @@ public final class Main {
     private static String suggestion(CommandLine.ParameterException e) {
         List<String> near =
                 e instanceof CommandLine.UnmatchedArgumentException unmatched ? unmatched.getSuggestions() : List.of();
-        return near.isEmpty() ? "" : "; maybe " + near.get(0) + " is meant";
+        return near.isEmpty() ? "" : "; you may mean " + near.get(0) + "";
     }
 
     /** Prints one sentence. Prints the stack trace only with {@code --verbose}. */

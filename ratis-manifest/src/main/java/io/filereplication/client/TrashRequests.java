@@ -217,7 +217,7 @@ public final class TrashRequests {
             }
             EmptiedProto reply = message.getEmptied();
             if (!message.hasEmptied()) {
-                result = new EmptiedTrash(id, Outcome.TOO_OLD, "its build is too old to empty its trash", 0, 0, 0);
+                result = new EmptiedTrash(id, Outcome.TOO_OLD, "its release is too old to empty its trash", 0, 0, 0);
             } else if (reply.getOutcome().isEmpty()) {
                 request = request.toBuilder().setToken(reply.getToken()).build();
                 silence = after(LEASE);
@@ -350,7 +350,7 @@ public final class TrashRequests {
                 reason = "it has not yet removed or replaced "
                         + removals.pending().get(0).path();
             } else if (emptied.remainingFiles() > 0) {
-                reason = "a log entry or a view may still need files, which go as soon as possible";
+                reason = "a log entry or a view may still need files, which are deleted as soon as possible";
             }
             return EmptiedProto.newBuilder()
                     .setOutcome((reason.isEmpty() ? Outcome.EMPTIED : Outcome.INCOMPLETE).name())

@@ -103,7 +103,7 @@ final class SnapshotFiles implements StateMachineStorage {
                     log.get()
                             .warn(
                                     LOG,
-                                    "takes back {}, because the installation of another snapshot was interrupted",
+                                    "restores {}, because the installation of another snapshot was interrupted",
                                     file);
                     Files.move(file, target, StandardCopyOption.ATOMIC_MOVE);
                 }
@@ -250,7 +250,7 @@ final class SnapshotFiles implements StateMachineStorage {
         if (usable < needed) {
             throw new IOException(
                     "The disk of " + directory() + " has " + usable + " usable bytes, but a snapshot needs " + needed
-                            + ", so that the Raft log does not run out of room: free some space");
+                            + ", so that the Raft log does not run out of space: free some space");
         }
     }
 

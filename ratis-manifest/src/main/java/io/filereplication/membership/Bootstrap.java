@@ -72,9 +72,9 @@ final class Bootstrap {
             return Standing.lost(
                     Code.ROLE_DIFFERS,
                     self,
-                    "This node is to be a listener, but the group began with " + self + " as a voter, as "
+                    "This node is configured as a listener, but the group began with " + self + " as a voter, as "
                             + witness.get().id() + " confirms. Remove " + self
-                            + " from the group (changeMembers), and start this node again");
+                            + " from the group (changeMembers().remove), and start this node again");
         }
         if (witness.isPresent()) {
             return Standing.lost(
@@ -120,7 +120,7 @@ final class Bootstrap {
                     Code.AWAITING_GROUP,
                     different,
                     "waits, because " + LogIdentity.names(different) + (different.size() == 1 ? " lists" : " list")
-                            + " other members (node.peers). A listener (node.role) does so too: the first list names only voters");
+                            + " other members (node.peers). This also happens if a listed node is a listener (node.role): the initial list must name only voters");
         }
         Set<NodeId> silent = new TreeSet<>(others);
         silent.removeAll(responses.keySet());
@@ -133,14 +133,13 @@ final class Bootstrap {
                     Code.AWAITING_GROUP,
                     silent,
                     "waits for the answer of " + names
-                            + ", where the group may still exist: start the members that are down, or take those that are lost for good"
-                            + " off the list (node.peers)");
+                            + ", where the group may still exist: start the members that are down, or remove those that are permanently lost from the list (node.peers)");
         }
         // The listed members can bootstrap without silent ones, because a quorum of them must vote.
         return !joins && isTimedOut
                 ? new Standing(
                         Kind.VOTING,
-                        Code.MEMBER_SILENT.problem("no answer from " + names + ": the group goes on with the others"))
+                        Code.MEMBER_SILENT.problem("no answer from " + names + ": the group starts with the others"))
                 : waiting(Code.AWAITING_GROUP, silent, "waits for the answer of " + names);
     }
 
@@ -192,22 +191,22 @@ final class Bootstrap {
                         Code.MEMBER_TOO_OLD,
                         List.of(reply.id()),
                         "waits, because " + reply.id()
-                                + " has an older build, and cannot tell if this node has lost its log. Upgrade "
+                                + " has an older release, and cannot tell if this node has lost its log. Upgrade "
                                 + reply.id() + ", or start this node without joining (setJoining) if it is new")
                 : waiting(
                         Code.AWAITING_LEADER,
                         List.of(reply.id()),
                         "waits until the group of " + reply.id()
                                 + " has a leader, because the log of this node may be lost. Start the"
-                                + " members that are down. If a quorum is lost for good, recover a member that has its log");
+                                + " members that are down. If the quorum is permanently lost, recover a member that has its log");
     }
 
     private Problem notAMember(MemberLog reply) {
         return Code.NOT_A_MEMBER
                 .problem(reply.id() + " has this group already, and " + self + " is not one of its members ("
                         + reply.members().stream().map(NodeId::value).sorted().collect(Collectors.joining(", "))
-                        + "): let this node join (setJoining). To decide yourself, let it list only itself, and add it on "
-                        + reply.id() + " (changeMembers)")
+                        + "): let this node join (setJoining). To add it manually instead, let it also list only itself, and add it on "
+                        + reply.id() + " (changeMembers().add)")
                 .with("node", self);
     }
 }

@@ -74,7 +74,7 @@ public final class JoinHandler {
     public synchronized JoinReply handle(RaftPeer requester) {
         if (group.members().isEmpty()) {
             return new JoinReply(
-                    "it is in no group yet. Only voters can begin a group: start them, and list them (node.peers)",
+                    "it is in no group yet. Only voters can bootstrap a group: start them, and list them (node.peers)",
                     false);
         }
         if (!requester.getId().equals(joining)) {

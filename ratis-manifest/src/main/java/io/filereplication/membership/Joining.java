@@ -148,7 +148,7 @@ public final class Joining {
         } else if (reply.state().isEmpty()) {
             code = Code.MEMBER_TOO_OLD;
             reason = member
-                    + " has an older build that cannot add this node by itself: upgrade it, or add this node on a member (changeMembers)";
+                    + " has an older release that cannot add this node by itself: upgrade it, or add this node on a member (changeMembers().add)";
         } else {
             reason = member + " says: " + reply.state();
         }

@@ -294,10 +294,10 @@ public final class LogIdentity {
         List<NodeId> others = reported(false);
         if (!others.isEmpty()) {
             problems.add(Code.SPLIT_BRAIN
-                    .problem(names(others) + (others.size() == 1 ? " belongs" : " belong")
-                            + " to another history of this group: the group was recovered or begun twice. Neither side takes votes or log"
-                            + " entries of the other. Choose one history. On each node of the other, move the Raft directory away, and"
-                            + " let it join (setJoining), or add it (changeMembers)")
+                    .problem(
+                            names(others) + (others.size() == 1 ? " belongs" : " belong")
+                                    + " to another history of this group: the group was recovered or bootstrapped twice. The two sides reject each other's votes and log entries."
+                                    + " Choose one history. On each node of the other history, move the Raft directory away, and let the node join (setJoining) or add it (changeMembers().add)")
                     .with("members", others));
         }
         List<NodeId> diverged = reported(true);
@@ -305,8 +305,8 @@ public final class LogIdentity {
             problems.add(Code.LOGS_DIVERGED
                     .problem("The logs of this node and of " + names(diverged)
                             + " have diverged: a node has voted with a Raft"
-                            + " directory that was restored from a copy, and each side may have changes that the other lacks. Neither side takes votes"
-                            + " or log entries of the other. Choose one side, save the files of the other, and let its nodes join under new ids"
+                            + " directory that was restored from a copy, and each side may have changes that the other lacks."
+                            + " The two sides reject each other's votes and log entries. Choose one side, save the files of the other, and let its nodes join under new ids"
                             + " (setJoining)")
                     .with("members", diverged));
         }

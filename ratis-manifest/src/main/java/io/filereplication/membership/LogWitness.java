@@ -192,7 +192,7 @@ public final class LogWitness implements AutoCloseable {
                 self,
                 evidence + ". A node that lost a part of its log must not vote again: " + Standing.newId(self)
                         + ". If no other member is left, recover this node, or delete " + file
-                        + " to go on with this directory");
+                        + " to continue with this directory");
     }
 
     /**

@@ -69,10 +69,10 @@ public record MembershipReport(
         if (!absent.isEmpty()) {
             int voters = members.voters().size();
             problems.add(Code.NEVER_ADDED
-                    .problem("The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
-                            + (voters == 1 ? " voter" : " voters")
-                            + " has no such member, and keeps no files there. Let each join (setJoining) with an empty Raft directory,"
-                            + " or take it off the list (node.peers)")
+                    .problem(
+                            "The settings list " + LogIdentity.names(absent) + ", but this group of " + voters
+                                    + (voters == 1 ? " voter" : " voters")
+                                    + " has no such member, and keeps no files there. Let each listed node join (setJoining) with an empty Raft directory, or remove it from the list (node.peers)")
                     .with("members", absent));
         }
         return problems;
@@ -86,7 +86,7 @@ public record MembershipReport(
                     && (joining == null || members.allAndListed().size() <= 1);
             return waits
                     ? Optional.of(Code.LISTENER_ALONE.problem(
-                            "This listener is in no group, and cannot begin one. Add it on a member (changeMembers), or"
+                            "This listener is in no group, and cannot bootstrap one. Add it as a listener on a member (changeMembers().add), or"
                                     + " let it join (setJoining) with the voters in its list (node.peers)"))
                     : Optional.empty();
         }
@@ -100,7 +100,7 @@ public record MembershipReport(
         return Optional.of(Code.ROLE_DIFFERS
                 .problem("This node stays a " + role + ", although its settings have another role. Start it as a "
                         + role + ". To change the role instead, remove " + self
-                        + " from the group (changeMembers), and let this node join (setJoining)")
+                        + " from the group (changeMembers().remove), and let this node join (setJoining)")
                 .with("node", self));
     }
 }

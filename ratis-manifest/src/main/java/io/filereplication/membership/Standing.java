@@ -43,7 +43,8 @@ public record Standing(Kind kind, @Nullable Problem problem) {
 
     /** The way out for a node that is {@code LOST}. */
     static String newId(NodeId self) {
-        return "remove " + self + " from the group (changeMembers), and let this node join under a new id (setJoining)";
+        return "remove " + self
+                + " from the group (changeMembers().remove), and let this node join under a new id (setJoining)";
     }
 
     /** The standing of {@code self} after it has lost its log or a part of it. */

@@ -35,7 +35,7 @@ public final class Catalogue {
             gauge(
                     "fully_caught_up",
                     "1 if this node is ready: it follows the log, its disks work, and it has the files that were missing at its start",
-                    "Look if it stays 0 for longer than the transfer of the missing files takes",
+                    "Investigate if it stays 0 for longer than the transfer of the missing files takes",
                     r -> r.readiness().fullyCaughtUp() ? 1 : 0),
             health(
                     NodeHealth.STALE_SECONDS,
@@ -45,17 +45,17 @@ public final class Catalogue {
                     NodeHealth.DISK_FAILING,
                     "1 while a disk of this node hangs or fails",
                     "Page if it is 1: the status has the error"),
-            health("log_stalled_seconds", "How long log entries have waited, and none was written", ""),
-            health("apply_stalled_seconds", "How long committed entries have waited, and none was applied", ""),
-            health("fetch_stalled_seconds", "How long files have been missing, and no byte has arrived", ""),
+            health("log_stalled_seconds", "How long log entries have waited without any being written", ""),
+            health("apply_stalled_seconds", "How long committed entries have waited with none applied", ""),
+            health("fetch_stalled_seconds", "How long files have been missing without any bytes arriving", ""),
             health(
                     "publish_stalled_seconds",
-                    "How long complete files or deletes have waited, and none took effect",
+                    "How long complete files or deletes have waited without any taking effect",
                     ""),
             gauge(
                     "catch_up_completed",
                     "1 if a scan has finished since the process started",
-                    "Look if it stays 0 for minutes after a start",
+                    "Investigate if it stays 0 for minutes after a start",
                     r -> r.readiness().catchUpCompleted() ? 1 : 0),
             gauge(
                     "caught_up_index",
@@ -69,7 +69,7 @@ public final class Catalogue {
             gauge(
                     "network_unprotected",
                     "1 if this node listens beyond loopback without mutual TLS",
-                    "Look once if it is 1: this is either intended or a mistake",
+                    "Investigate if it is 1, and check that this is intended",
                     r -> r.networkUnprotected() ? 1 : 0));
 
     /** Metrics of the group's members, and of this node's process. */
@@ -88,24 +88,24 @@ public final class Catalogue {
             gauge("voters", "Voters of the group", r -> r.members().voters()),
             gauge(
                     "voters_responding",
-                    "Voters that have answered this node within 25 s, this node included",
+                    "Voters that have responded to this node within 25 s, including this node",
                     "Page if one more failure would leave no majority",
                     r -> r.members().votersResponding()),
             gauges(
                     "member_responding",
                     PEER,
-                    "1 for each other member that has answered this node within 25 s, and has the same history",
-                    "Look if it is 0 on every node: the member is down",
+                    "1 for each other member that has responded to this node within 25 s, and has the same history",
+                    "Investigate if it is 0 on every node: the member is down",
                     r -> byPeer(r.members().responding(), responds -> responds ? 1 : 0)),
             gauge(
                     "members_differ",
-                    "1 if the files have other members than the application's group beside them",
-                    "Look if it stays 1, and switch off no server meanwhile: the status has the cause",
+                    "1 if the file group and the application's group have different members",
+                    "Investigate if it stays 1, and do not switch off any server meanwhile: the status has the cause",
                     r -> r.members().differ() ? 1 : 0),
             gauge(
                     "disk_free_bytes",
                     "Free space on the disk of the files",
-                    "Look if it is less than a tenth of the disk",
+                    "Investigate if it is less than a tenth of the disk",
                     r -> r.host().freeBytes()),
             gauge("disk_bytes", "Size of the disk of the files", r -> r.host().diskBytes()),
             gauge(
@@ -115,7 +115,7 @@ public final class Catalogue {
             gauge(
                     "trash_bytes",
                     "Size of the files in the trash",
-                    "Look if the disk is low: emptying the trash frees this much",
+                    "Investigate if the disk is low: emptying the trash frees this much",
                     r -> r.host().trashBytes()),
             gauge(
                     "trash_max_bytes",
@@ -124,17 +124,17 @@ public final class Catalogue {
             fraction(
                     "trash_oldest_age_seconds",
                     "Time since the oldest file in the trash was deleted or replaced; 0 if there is none",
-                    "Look if files leave the trash early: deletes can be undone only this far back",
+                    "Investigate if files leave the trash early: deletes can be undone only this far back",
                     r -> r.host().trashOldestAgeMillis() / MILLIS_PER_SECOND),
             counter(
                     "trash_early_files",
-                    "Files that left the trash before their time, because the trash or the disk was full",
-                    "Look if it grows: these files cannot be restored on this node",
+                    "Files that left the trash early, because the trash or the disk was full",
+                    "Investigate if it grows: these files cannot be restored on this node",
                     r -> r.host().trashEarlyFiles()),
             gauges(
                     "build_info",
                     List.of("version"),
-                    "Always 1; the label has the version of this node",
+                    "Always 1; the label has the release of this node",
                     "",
                     r -> Map.of(List.of(r.host().version()), 1L)));
 
@@ -154,7 +154,7 @@ public final class Catalogue {
             counters(
                     "pull_rejected",
                     List.of("kind"),
-                    "Forged or misplaced messages, by kind",
+                    "Forged or out-of-order messages, by kind",
                     "Page if it grows: somebody between the nodes changes, repeats or forges messages",
                     r -> byKind(r.rejections(), r.rejections().keySet(), List.of())),
             durations(
@@ -180,7 +180,7 @@ public final class Catalogue {
             durations(
                     "publish_seconds",
                     "Time for fsync and rename of a verified file",
-                    "Look if it grows: the disk is slow or busy",
+                    "Investigate if it grows: the disk is slow or busy",
                     r -> r.pulling().publish()),
             counters(
                     "pull_peer_files",
@@ -198,7 +198,7 @@ public final class Catalogue {
                     "pull_peer_failures",
                     List.of("peer", "reason"),
                     "Files that each member failed to send, by reason",
-                    "Look if checksum_mismatch, authentication or unsupported_version is above 0 for a member",
+                    "Investigate if checksum_mismatch, authentication or unsupported_version is above 0 for a member",
                     Catalogue::failures));
 
     /** The names are those of {@link io.filereplication.serve.ServeStats#toMap()} with the prefix {@code serve_}. Reasons and kinds are labels. */
@@ -206,20 +206,20 @@ public final class Catalogue {
             gauge(
                     "serve_paused",
                     "1 if this node's application or operator has paused serving",
-                    "Look if nobody intended the pause: this node answers its peers that it is busy",
+                    "Investigate if nobody intended the pause: this node tells its peers that it is busy",
                     r -> r.serve().paused() ? 1 : 0),
             gauge(
                     "serve_transfers",
-                    "Answers that are being sent",
-                    "Look if it stays at file.replication.serve.transfers: this node answers further requests that it is busy",
+                    "Responses that are being sent",
+                    "Investigate if it stays at file.replication.serve.transfers: this node rejects further requests as busy",
                     r -> r.serve().transfers()),
             gauge(
                     "serve_sessions_proven",
-                    "Sessions of members that have proven the secret",
+                    "Authenticated sessions of members",
                     r -> r.serve().provenSessions()),
             gauge(
                     "serve_sessions_unproven",
-                    "New sessions whose peer has not proven the secret yet",
+                    "New sessions that are not authenticated yet",
                     r -> r.serve().unprovenSessions()),
             counter(
                     "serve_requests",
@@ -237,8 +237,8 @@ public final class Catalogue {
                     r -> r.serve().waits()),
             counter(
                     "serve_stalled_readers",
-                    "Answers aborted because the peer stopped reading",
-                    "Look if it grows: a peer hangs, or the network to the peer does",
+                    "Responses aborted because the peer stopped reading",
+                    "Investigate if it grows: a peer or its connection hangs",
                     r -> r.serve().stalledReaders()),
             counter(
                     "serve_hellos",
@@ -246,13 +246,13 @@ public final class Catalogue {
                     r -> r.serve().hellos()),
             counter(
                     "serve_unanswered",
-                    "Messages that got no answer because too many handshakes or refusals were in progress",
-                    "Look if it grows: somebody floods the data stream port, or a peer reads its answers too slowly",
+                    "Messages that got no response because too many handshakes or rejections were in progress",
+                    "Investigate if it grows: somebody floods the data port, or a peer reads its responses too slowly",
                     r -> r.serve().unanswered()),
             counter(
                     "serve_unserved",
                     "Messages for groups that this node does not serve (yet); the number is the same in each group",
-                    "Look if it grows for minutes: a peer asks for a group that is not here, or somebody attacks the port",
+                    "Investigate if it grows for minutes: a peer asks for a group that is not here, or somebody attacks the port",
                     r -> r.serve().unserved()),
             counters(
                     "serve_auth_failure",
@@ -263,19 +263,19 @@ public final class Catalogue {
             counters(
                     "serve_refused",
                     List.of("reason"),
-                    "Files and requests refused to authenticated peers, by reason",
-                    "Look if not_member grows: a node outside the group still asks for files",
+                    "Rejected files and requests of authenticated peers, by reason",
+                    "Investigate if not_member grows: a node outside the group still asks for files",
                     r -> byKind(r.serve().refusals(), REFUSALS, List.of())),
             gauges(
                     "serve_peer_transfers",
                     PEER,
-                    "Answers that are being sent to each peer",
+                    "Responses that are being sent to each peer",
                     "",
                     r -> byPeer(r.serve().peers(), PeerServeStats::transfers)),
             gauges(
                     "serve_peer_sessions",
                     PEER,
-                    "Proven sessions of each peer",
+                    "Authenticated sessions of each peer",
                     "",
                     r -> byPeer(r.serve().peers(), PeerServeStats::sessions)),
             counters(
@@ -299,7 +299,7 @@ public final class Catalogue {
             counters(
                     "serve_peer_refused",
                     List.of("peer", "reason"),
-                    "Files and requests refused to each peer, by reason",
+                    "Rejected files and requests of each peer, by reason",
                     "",
                     Catalogue::refusalsByPeer));
 
@@ -321,7 +321,7 @@ public final class Catalogue {
                     r -> r.manifest().appliedIndex()),
             gauge(
                     "manifest_stopped",
-                    "1 if this node stopped applying the log because an entry needs a newer build",
+                    "1 if this node stopped applying the log because an entry needs a newer release",
                     "Page if it is 1: upgrade this node. It serves its files meanwhile, and continues after the upgrade",
                     r -> r.manifest().stopped() != null ? 1 : 0),
             gauge(
@@ -342,11 +342,11 @@ public final class Catalogue {
                     r -> r.manifest().changesDone()),
             counter(
                     "manifest_changes_refused",
-                    "Changes refused because they conflict or are invalid",
+                    "Changes rejected because they conflict or are invalid",
                     r -> r.manifest().changesRefused()),
             counter(
                     "manifest_changes_expired",
-                    "Changes that came after their round was over; they are repeated",
+                    "Changes that reached the log after their round had ended; they are retried",
                     r -> r.manifest().changesExpired()),
             counter(
                     "manifest_entries_without_effect",
@@ -355,12 +355,12 @@ public final class Catalogue {
             counter(
                     "manifest_unreadable_entries",
                     "Malformed log entries, which changed nothing",
-                    "Look at each one: another program writes to the log of this group",
+                    "Investigate each one: another program writes to the log of this group",
                     r -> r.manifest().unreadableEntries()),
             counter(
                     "manifest_listener_failures",
                     "Exceptions thrown by listeners of the manifest",
-                    "Look at each one: the log has the exception",
+                    "Investigate each one: the log has the exception",
                     r -> r.manifest().listenerFailures()),
             counter(
                     "manifest_replacements",
@@ -392,16 +392,16 @@ public final class Catalogue {
                     r -> r.client().proposals()),
             counter(
                     "client_proposal_failures",
-                    "Proposals that were refused or not answered; they are sent again",
+                    "Proposals that were rejected or got no reply; they are sent again",
                     "Page if it grows for minutes: this node cannot reach a leader of the group",
                     r -> r.client().failures()),
             gauge(
                     "client_proposals_in_flight",
-                    "Proposals that wait for an answer",
+                    "Proposals that are waiting for a reply",
                     r -> r.client().inFlight()),
             durations(
                     "client_proposal_seconds",
-                    "Time from a proposal to its answer, including failures",
+                    "Time from a proposal to its reply, including failures",
                     "",
                     r -> r.client().latency()));
 
@@ -417,7 +417,7 @@ public final class Catalogue {
                     Metric.Kind.COUNTER,
                     List.of("operation", "status"),
                     "Requests of the S3 endpoint, by operation and HTTP status",
-                    "Look if the status 500 or 503 grows: the client's error says why"),
+                    "Investigate if the status 500 or 503 grows: the client's error says why"),
             Observation::s3Requests));
 
     private static final List<Metric> ALL = Stream.of(

@@ -27,12 +27,12 @@ public final class SnapshotMetrics implements AutoCloseable {
     static final List<Definition> DEFINITIONS = List.of(
             gauge(
                     "snapshot_missing_bytes",
-                    "Bytes that are missing of a snapshot that this node fetches, or 0",
+                    "Remaining bytes of the snapshot that this node is fetching, or 0",
                     "Page if it does not fall for minutes: the log says why",
                     Numbers::missingBytes),
             gauge(
                     "snapshot_remaining_seconds",
-                    "Expected time until this node has the snapshot that it fetches; 0 if there is none, or no estimate",
+                    "Expected time until this node has the snapshot that it is fetching; 0 if there is no snapshot or no estimate",
                     "",
                     Numbers::remainingSeconds),
             counter(

@@ -151,7 +151,7 @@ public record RunningNode(
                 : parts.add(HttpEndpoint.open(node, settings.groupName(), address))
                         .address();
         LOG.info(
-                "{}: answers commands at {}, HTTP {}",
+                "{}: accepts commands at {}, HTTP {}",
                 node,
                 settings.socket(),
                 http == null ? "off" : "at " + NetUtil.toSocketAddressString(http));

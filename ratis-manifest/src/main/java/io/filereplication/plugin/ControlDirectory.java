@@ -48,7 +48,7 @@ final class ControlDirectory {
             context.log().warn(LOG, "runs without the control socket {}: {}", socket, Reasons.of(cause));
             return Optional.empty();
         }
-        context.log().info(LOG, "answers commands at {}", socket);
+        context.log().info(LOG, "accepts commands at {}", socket);
         // Only now it is known that no other group uses the directory, and that not everybody can write there.
         Path file = directory.resolve(DESCRIPTION);
         try {

@@ -35,7 +35,7 @@ import org.apache.ratis.util.TimeDuration;
 public interface FileReplicationConfigKeys {
     String PREFIX = "file.replication";
 
-    /** Lets a node listen beyond loopback without mutual TLS. Otherwise it uses TLS from the secret there. */
+    /** Lets a node listen beyond loopback without mutual TLS. By default, such a node uses TLS from the secret. */
     String INSECURE_NETWORK_KEY = PREFIX + ".insecure.network";
 
     boolean INSECURE_NETWORK_DEFAULT = false;
@@ -83,8 +83,8 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".put";
 
         /**
-         * Puts of one group that may be in progress at once. Each keeps its bytes until its outcome is known. Further
-         * puts are rejected.
+         * The maximum number of puts in progress for one group. Further puts are rejected. Each put keeps its bytes until
+         * its outcome is known.
          */
         String LIMIT_KEY = PREFIX + ".limit";
 
@@ -103,7 +103,7 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".pull";
 
         /**
-         * Workers for large files (over 1 MiB), and also the number of workers for small files. Both together use at most one
+         * The number of workers for large files (over 1 MiB), and also for small files. Together, both kinds of files use at most one
          * worker more than this number.
          */
         String WORKERS_KEY = PREFIX + ".workers";
@@ -118,7 +118,7 @@ public interface FileReplicationConfigKeys {
             setInt(properties::setInt, WORKERS_KEY, value);
         }
 
-        /** If true, a file that no member has keeps this node from being caught up. */
+        /** If true, this node does not become ready while it lacks a file that no member has. */
         String UNAVAILABLE_BLOCKS_READINESS_KEY = PREFIX + ".unavailable.blocks.readiness";
 
         boolean UNAVAILABLE_BLOCKS_READINESS_DEFAULT = true;
@@ -133,7 +133,7 @@ public interface FileReplicationConfigKeys {
         }
 
         /**
-         * The number of small files that may wait for a worker, and likewise of large files. In addition, 16 times as many files may wait for
+         * The number of small files that may wait for a worker. The same limit applies to large files. In addition, 16 times as many files may wait for
          * a retry, and 64 times as many new files for their relay. A catch-up scan finds the rest. From 1 to 1048576.
          */
         String QUEUE_SIZE_KEY = PREFIX + ".queue.size";
@@ -148,7 +148,7 @@ public interface FileReplicationConfigKeys {
             setInt(properties::setInt, QUEUE_SIZE_KEY, value);
         }
 
-        /** Attempts until a pull counts as failed. It is then retried with pauses of 30 s to 10 min. From 1 to 1000. */
+        /** The number of attempts after which a pull counts as failed. The pull is then retried with pauses of 30 s to 10 min. From 1 to 1000. */
         String ATTEMPTS_KEY = PREFIX + ".attempts";
 
         int ATTEMPTS_DEFAULT = 3;
@@ -225,7 +225,7 @@ public interface FileReplicationConfigKeys {
     interface CatchUp {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".catch-up";
 
-        /** Time between catch-up scans, which compare the manifest with this node's files. With jitter. */
+        /** The time between catch-up scans, which compare the manifest with this node's files. A random jitter is applied. */
         String INTERVAL_KEY = PREFIX + ".interval";
 
         TimeDuration INTERVAL_DEFAULT = TimeDuration.valueOf(10, TimeUnit.MINUTES);
@@ -238,7 +238,7 @@ public interface FileReplicationConfigKeys {
             setTimeDuration(properties::setTimeDuration, INTERVAL_KEY, value);
         }
 
-        /** A scan pauses while the queue of pulls is filled above this share. Above 0 and at most 1. */
+        /** A scan pauses while more than this fraction of the pull queue is in use. It must be above 0 and at most 1. */
         String HIGH_WATER_KEY = PREFIX + ".high-water";
 
         double HIGH_WATER_DEFAULT = 0.8;
@@ -299,7 +299,7 @@ public interface FileReplicationConfigKeys {
             setTimeDuration(properties::setTimeDuration, TIME_KEY, value);
         }
 
-        /** The maximum size of the trash, such as 50GB. Files count in blocks of 4 KiB. A tenth of the disk if not set. */
+        /** The maximum size of the trash, such as 50GB. File sizes are rounded up to blocks of 4 KiB. The default is a tenth of the disk. */
         String SIZE_KEY = PREFIX + ".size";
 
         OptionalLong SIZE_DEFAULT = OptionalLong.empty();
@@ -320,8 +320,8 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".serve";
 
         /**
-         * Responses that are sent at once, to all peers of all groups. One peer gets at most two thirds of them. The
-         * node has a thread for each response, for as many rejections (at least 20), and 30 more.
+         * The maximum number of responses that this node sends at once, to all peers of all groups. One peer gets at most two thirds of them.
+         * The node has one thread for each response, the same number for rejections (at least 20), and 30 additional threads.
          */
         String TRANSFERS_KEY = PREFIX + ".transfers";
 

@@ -572,7 +572,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             }
             for (String key : NodeChecks.durableLog(same)) {
                 LOG.warn(
-                        "{}: {} is switched off, because a power loss could take acknowledged changes: leave the setting out",
+                        "{}: {} is switched off, because a power loss could destroy acknowledged changes: leave the setting out",
                         self,
                         key);
             }

@@ -85,11 +85,11 @@ final class Following {
 
     /** The difference between the two groups. Reads only memory. */
     Optional<Problem> problem() {
-        String detail = obstacle.isEmpty() ? "The leader of the files changes their members" : obstacle;
+        String detail = obstacle.isEmpty() ? "The leader of the file group is changing its members" : obstacle;
         return difference(
                 application.newest(),
                 files.last(),
-                follows ? detail : "Change the members of the files (changeMembers)");
+                follows ? detail : "Change the members of the file group (changeMembers)");
     }
 
     static Optional<Problem> difference(Members wanted, Members present, String wayOut) {
@@ -98,9 +98,12 @@ final class Following {
         if (wanted.voters().isEmpty() || present.voters().isEmpty() || (missing.isEmpty() && keep.isEmpty())) {
             return Optional.empty();
         }
-        String sentence = "The files have other members than the application's group. "
+        String sentence = "The file group and the application's group have different members. "
                 + (keep.isEmpty() ? "" : "Do not switch off " + LogIdentity.names(keep) + " yet. ")
-                + (missing.isEmpty() ? "" : "The files lack " + LogIdentity.names(missing) + " in the same role. ");
+                + (missing.isEmpty()
+                        ? ""
+                        : "The file group lacks " + LogIdentity.names(missing)
+                                + ", or has a different role for them. ");
         return Optional.of(Code.MEMBERS_DIFFER
                 .problem(sentence + wayOut)
                 .with("keep", keep)
@@ -127,9 +130,9 @@ final class Following {
             if (application.newest().find(server) != null) {
                 reason = "It is a member of the application's group: remove it there";
             } else if (present.isEmpty()) {
-                reason = "No leader of the files confirms their members: start the servers that are down";
+                reason = "No leader of the file group confirms its members: start the servers that are down";
             } else if (present.get().find(server) != null) {
-                reason = problem().map(Problem::sentence).orElse("It is a member of the files");
+                reason = problem().map(Problem::sentence).orElse("It is a member of the file group");
             } else {
                 return;
             }
@@ -177,7 +180,7 @@ final class Following {
                     change(group, wanted, present, where.apply(peer));
                     return "";
                 } catch (IOException | IllegalArgumentException | CompletionException e) {
-                    reasons.add("The files cannot follow for " + peer.getId() + ": " + Reasons.of(e));
+                    reasons.add("The file group cannot follow the change of " + peer.getId() + ": " + Reasons.of(e));
                 }
             }
         } catch (CancellationException superseded) {

@@ -399,7 +399,7 @@ final class GroupBeside {
             if (reply.getValue() instanceof Reply.Silent silent) {
                 return new Decision.Wait("for a reply of " + reply.getKey() + ", which may have them already ("
                         + silent.reason() + "): start that member. If it runs, check its admin address and its TLS."
-                        + " Remove it from that group only if it is gone for good");
+                        + " Remove it from that group only if it is permanently lost");
             }
         }
         for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
@@ -407,7 +407,7 @@ final class GroupBeside {
                 return first.members().stream().anyMatch(peer -> peer.getId().equals(self))
                         ? new Decision.Start(first.members())
                         : new Decision.Wait("for a leader, because " + reply.getKey()
-                                + " has begun them with former members: start those with the plugin, or restart "
+                                + " has bootstrapped their group with former members: start those with the plugin, or restart "
                                 + reply.getKey());
             }
         }

@@ -179,7 +179,7 @@ final class GroupLeadership implements Succession.Raft {
     @Override
     public @Nullable String handicap() {
         if (manifest.stopped() != null) {
-            return "this build does not understand the log";
+            return "this release does not understand the log";
         }
         return isLogStuck() ? "the disk of the log hangs" : null;
     }

@@ -296,7 +296,7 @@ final class NodeChecks {
     static void hostsAreKnown(RaftPeer listening) {
         for (String address : List.of(listening.getAddress(), listening.getDataStreamAddress())) {
             if (NetUtils.createSocketAddr(address).isUnresolved()) {
-                String what = address.equals(listening.getAddress()) ? "address " : "data stream address ";
+                String what = address.equals(listening.getAddress()) ? "address " : "data port ";
                 String wayOut = " is unknown: use a host name that all members can resolve, or the IP address";
                 throw new IllegalArgumentException(
                         "The host of this node's " + what + address + wayOut, new UnknownHostException(address));
@@ -327,9 +327,7 @@ final class NodeChecks {
         List<Port> ports = new ArrayList<>();
         ports.add(new Port("address", listening.getAddress(), either(GrpcConfigKeys.Server.tlsConf(parameters), grpc)));
         ports.add(new Port(
-                "data stream address",
-                listening.getDataStreamAddress(),
-                NettyConfigKeys.DataStream.Server.tlsConf(parameters)));
+                "data port", listening.getDataStreamAddress(), NettyConfigKeys.DataStream.Server.tlsConf(parameters)));
         int raftPort = NetUtils.createSocketAddr(listening.getAddress()).getPort();
         if (isOwnPort(Admin.port(properties), raftPort)) {
             String address = listenAddress(Admin.host(properties), Admin.port(properties));

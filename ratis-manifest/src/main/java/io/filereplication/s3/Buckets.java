@@ -62,7 +62,7 @@ record Buckets(FileReplication files, Namespace namespace) {
     CompletableFuture<Reply> create(Request request, Body body) throws S3Exception, StorageException {
         String bucket = request.bucket();
         if (!NEW_NAME.matcher(bucket).matches()) {
-            throw Code.INVALID_BUCKET_NAME.because(quote(bucket) + " is no valid name of a bucket: use 3 to 63"
+            throw Code.INVALID_BUCKET_NAME.because(quote(bucket) + " is not a valid bucket name: use 3 to 63"
                     + " lower-case letters, digits, dots and hyphens, with a letter or a digit at each end");
         }
         if (body.sizeBytes() > 0) {

@@ -224,7 +224,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         int bytes = content.content().readableBytes();
         isReceived = content instanceof LastHttpContent;
         if (isCut && failure == null && signature != null) {
-            failure = Code.INCOMPLETE_BODY.because("The body is cut or malformed: send it again");
+            failure = Code.INCOMPLETE_BODY.because("The body is truncated or malformed: send it again");
         }
         if (content instanceof LastHttpContent last
                 && failure == null

@@ -74,7 +74,7 @@ record ObjectName(String bucket, String key) {
     FilePath path() throws S3Exception {
         if (!isBucket(bucket)) {
             throw Code.INVALID_BUCKET_NAME.because(
-                    quote(bucket) + " is no bucket: name a top-level directory that does not begin with a dot");
+                    quote(bucket) + " is not a bucket: name a top-level directory that does not begin with a dot");
         }
         String name = bucket + "/" + key;
         try {

@@ -93,6 +93,6 @@ record Upload(ObjectName object, String id) {
 
     S3Exception missing() {
         return Code.NO_SUCH_UPLOAD.because(
-                "The key " + quote(object.key()) + " has no open upload " + quote(id) + ": begin a new one");
+                "The key " + quote(object.key()) + " has no open upload " + quote(id) + ": start a new one");
     }
 }

@@ -212,7 +212,7 @@ final class Installation {
     void resume() throws IOException {
         SnapshotId begun = begun();
         if (begun != null) {
-            log.info(LOG, "goes on installing snapshot {}, which was interrupted", begun);
+            log.info(LOG, "continues to install snapshot {}, which was interrupted", begun);
             exchange();
         }
     }

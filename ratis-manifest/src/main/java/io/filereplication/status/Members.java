@@ -76,7 +76,7 @@ public final class Members {
                     id -> transport
                             .send(id, request)
                             .<MemberAnswer<T>>thenApply(reply -> reply.equals(StatusMessages.UNKNOWN_REQUEST)
-                                    ? new MemberAnswer.Silent<>("its build does not know this question")
+                                    ? new MemberAnswer.Silent<>("its release does not support this request")
                                     : of(id, decode.apply(reply), sender))
                             .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS)
                             .exceptionally(failure -> new MemberAnswer.Silent<>(reason(failure, timeout))));

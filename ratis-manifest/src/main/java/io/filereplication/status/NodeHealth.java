@@ -184,7 +184,7 @@ public final class NodeHealth {
         }
         if (probes.seconds() >= HANG_SECONDS) {
             return Optional.of(
-                    diskFails("The disk of " + probed + " hangs: a small write has not ended in 20 s", false));
+                    diskFails("The disk of " + probed + " hangs: a small write has not finished in 20 s", false));
         }
         return isLogStuck()
                 ? Optional.of(diskFails(
@@ -249,8 +249,9 @@ public final class NodeHealth {
     public Optional<Problem> writeProblem() {
         Duration waited = writerWait.get();
         if (waited.compareTo(MIN_OUTAGE) >= 0) {
-            return Optional.of(Code.WRITES_FAIL.problem(WRITES_FAIL + "the log has taken no entry of this node for "
-                    + waited.toSeconds() + " s. Check that there is a leader, and that this node can connect to it"));
+            return Optional.of(Code.WRITES_FAIL.problem(
+                    WRITES_FAIL + "the log has accepted no entry from this node for " + waited.toSeconds()
+                            + " s. Check that there is a leader, and that this node can connect to it"));
         }
         synchronized (this) {
             boolean isFailing = cause != null

@@ -88,7 +88,7 @@ public final class RaftHealth {
         // A removed member that joins again still has an election timer. Ratis closes the group if that timer fires.
         if (isJoining.getAsBoolean() && isGroupClosed()) {
             return needsRestart("Ratis has closed the group before this node was a member of it."
-                    + " Restart this node, and it goes on joining");
+                    + " Restart this node, and it continues to join");
         }
         var excluded = exclusion.get();
         if (excluded.isPresent()) {
@@ -140,7 +140,7 @@ public final class RaftHealth {
                             "Ratis has closed the group after a failure, or because the group has removed this node: see the log of this process, then restart this node")
                     : found(
                             Code.REMOVED.problem(
-                                    "This node is not a member any more: stop it, or restart it and add it again (changeMembers)"),
+                                    "This node is not a member any more: stop it, or restart it and add it again (changeMembers().add)"),
                             false);
         }
         noteLeader(division.getInfo());
@@ -151,8 +151,8 @@ public final class RaftHealth {
     }
 
     static io.filereplication.Problem noLeader(String when) {
-        return Code.NO_LEADER.problem(
-                "No leader " + when + ": check that a majority of the members runs and that this node reaches them");
+        return Code.NO_LEADER.problem("No leader " + when
+                + ": check that a majority of the members is running, and that this node can reach them");
     }
 
     private static Optional<Problem> needsRestart(String sentence) {

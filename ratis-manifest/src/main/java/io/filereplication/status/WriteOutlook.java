@@ -74,12 +74,11 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
         return voters / 2 + 1;
     }
 
-    /** For example "writes go on; one more failure stops them". */
+    /** For example "writable; tolerates 1 voter failure". */
     public String sentence() {
         if (goesOn()) {
-            return spareVoters() == 0
-                    ? "writes go on; one more failure stops them"
-                    : "writes go on, also if " + spareVoters() + (spareVoters() == 1 ? " voter fails" : " voters fail");
+            int spare = spareVoters();
+            return "writable; tolerates " + (spare == 0 ? "no" : spare) + " voter failure" + (spare > 1 ? "s" : "");
         }
         if (working >= quorum()) {
             return "writes fail on " + failing.stream().map(NodeId::value).collect(Collectors.joining(", "));

@@ -133,7 +133,8 @@ public final class DataConnections implements AutoCloseable {
         } catch (ExecutionException | TimeoutException e) {
             throw new FetchException(
                     FetchException.Kind.UNREACHABLE,
-                    "Peer " + member.getId() + " has no data stream address, and does not tell it: " + Reasons.ofRoot(e)
+                    "Peer " + member.getId() + " has no data stream address, and reports none: "
+                            + Reasons.ofRoot(e)
                             + ". Start it with this release, or pass its address to setDataStreamAddresses of the plugin's builder",
                     e);
         }

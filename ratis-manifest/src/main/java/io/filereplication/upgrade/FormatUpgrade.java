@@ -126,7 +126,7 @@ public final class FormatUpgrade {
             log.info(
                     LOG,
                     "every member understands log format {}; it is enabled in {} hours, or now on request (enableNewestFormat). Until then,"
-                            + " all members can return to the older build",
+                            + " all members can return to the older release",
                     format,
                     ROLLBACK_WINDOW.toHours());
             Files.writeString(file, format + " " + now + "\n");
@@ -160,7 +160,7 @@ public final class FormatUpgrade {
             // If this node's last process was of an older build, the file is from an earlier upgrade.
             return writer.replacedFormat() < read.format() ? null : read;
         } catch (DateTimeException | NumberFormatException | ArrayIndexOutOfBoundsException e) {
-            log.warn(LOG, "{} is damaged, so the day before a new log format begins again", file, e);
+            log.warn(LOG, "{} is damaged, so the one-day wait for a new log format starts again", file, e);
             return null;
         }
     }
@@ -189,7 +189,7 @@ public final class FormatUpgrade {
                     + (known.isEmpty()
                             ? "the members are not known yet"
                             : "these members do not understand it: " + older)
-                    + ". Start each member with the new build, or remove it");
+                    + ". Start each member with the new release, or remove it");
         }
         try {
             var unused = writer.enableFormat(newestFormat).response().get();

@@ -89,6 +89,6 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
                 + RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY + " is " + !expectsChunks
                 + " there and " + expectsChunks
                 + " here. Finish the upgrade, or call shipSnapshots() on all members or on"
-                + " none. This node catches up when a member with its own setting leads";
+                + " none. This node catches up when a member with the same setting becomes the leader";
     }
 }

@@ -105,7 +105,7 @@ public final class LogSegments {
             Segment next = segments.get(i + 1);
             if (open.isOpen() && follows(next, open)) {
                 Path closed = open.path().resolveSibling("log_" + open.first() + "-" + (next.first() - 1));
-                messages.warn(LOG, "renames {} to {}, because a power loss took the rename", open.path(), closed);
+                messages.warn(LOG, "renames {} to {}, because a power loss has undone the rename", open.path(), closed);
                 DurableFiles.LOCAL.move(open.path(), closed);
             }
         }

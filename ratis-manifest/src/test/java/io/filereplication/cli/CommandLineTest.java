@@ -169,7 +169,7 @@ class CommandLineTest {
                         .isInstanceOfSatisfying(
                                 CommandFailure.class,
                                 rejected -> assertThat(rejected.code()).isEqualTo(ExitCode.USAGE))
-                        .hasMessageContaining("use the command line of its build");
+                        .hasMessageContaining("use the command line of its release");
             }
         }
     }
@@ -302,7 +302,7 @@ class CommandLineTest {
                 .hasLineCount(1);
         assertThat(again.code()).isEqualTo(ExitCode.REFUSED.number());
         assertThat(again.err())
-                .startsWith("kept/one is registered with version")
+                .startsWith("kept/one is registered at log position")
                 .hasLineCount(1);
         assertThat(ask("restore").code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(ask("restore", "--list", "kept/", "kept/two").code()).isEqualTo(ExitCode.USAGE.number());
@@ -374,7 +374,7 @@ class CommandLineTest {
         Said text = ask("status");
         Said json = ask("status", "--local", "--json");
 
-        assertThat(text.out()).startsWith("Group files: writes go on; one more failure stops them");
+        assertThat(text.out()).startsWith("Group files: writable; tolerates no voter failure");
         assertThat(text.out().lines().toList().get(2)).startsWith("n1").contains("leader", "127.0.0.1:");
         assertThat(json.out().lines()).singleElement().asString().contains("\"role\":\"leader\"", "\"catch_up_scans\"");
         assertThat(json.out()).contains("\"group\":\"files\",\"group_id\":\"45b96339-7aa4-3d4a-8063-e0d85e4fe7a1\"");
@@ -522,7 +522,7 @@ class CommandLineTest {
                 .contains("--copies is 0")
                 .hasLineCount(1);
         assertThat(run(new byte[0], "putt", "-", "x").err())
-                .contains("maybe put is meant")
+                .contains("you may mean put")
                 .hasLineCount(1);
         assertThat(work).isEmptyDirectory();
     }
@@ -544,7 +544,7 @@ class CommandLineTest {
         assertThat(noSource.code()).isEqualTo(ExitCode.USAGE.number());
         assertThat(noSource.err()).contains("no part before a '=' is a file").hasLineCount(1);
         assertThat(noVersion.code()).isEqualTo(ExitCode.USAGE.number());
-        assertThat(noVersion.err()).contains("has no version").hasLineCount(1);
+        assertThat(noVersion.err()).contains("has no log position").hasLineCount(1);
     }
 
     @Test

@@ -302,7 +302,7 @@ class FollowingClusterTest {
         }
         n2.start();
         setVoters(n1, n2);
-        n2.awaitProblem(Code.MEMBERS_DIFFER, "The files lack n2");
+        n2.awaitProblem(Code.MEMBERS_DIFFER, "The file group lacks n2");
 
         setVoters(n2);
         n2.awaitProblem(Code.MEMBERS_DIFFER, "Do not switch off n1");

@@ -164,7 +164,7 @@ final class JoinHandlerTest {
     void aNodeWithoutAGroupSaysThatOnlyVotersBeginOne() {
         group.members = new Members(List.of(), List.of());
 
-        assertThat(handle(peer("n4", "n4")).state()).contains("Only voters can begin a group");
+        assertThat(handle(peer("n4", "n4")).state()).contains("Only voters can bootstrap a group");
     }
 
     @Test

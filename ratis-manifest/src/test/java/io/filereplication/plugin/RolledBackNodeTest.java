@@ -338,7 +338,7 @@ class RolledBackNodeTest {
         FileReplicationNode joining = nodes.get(3);
         joining.server().getDivision(joining.group().id()).close();
 
-        awaitProblem(3, "Restart this node, and it goes on joining");
+        awaitProblem(3, "Restart this node, and it continues to join");
         assertThat(joining.group().raftProblem().orElseThrow().needsRestart()).isTrue();
     }
 }

@@ -85,7 +85,7 @@ class MembersTest {
         replies.put(N2, CompletableFuture.completedFuture(StatusMessages.UNKNOWN_REQUEST));
 
         assertThat(send(Duration.ofSeconds(30)))
-                .containsEntry(N2, new Silent<>("its build does not know this question"));
+                .containsEntry(N2, new Silent<>("its release does not support this request"));
     }
 
     /** Ratis does not check to which member a stale read is addressed. */

@@ -52,14 +52,14 @@ final class WriteOutlookTest {
 
     @Test
     void aVoterWhoseDiskHangsOrFailsDoesNotCount() {
-        assertThat(outlook(0, Code.DISK_FAILS).sentence()).isEqualTo("writes go on; one more failure stops them");
+        assertThat(outlook(0, Code.DISK_FAILS).sentence()).isEqualTo("writable; tolerates no voter failure");
         assertThat(outlook(0, Code.LOG_UNWRITABLE).spareVoters()).isZero();
         assertThat(outlook(0, Code.ROOT_REPLACED).spareVoters()).isOne();
     }
 
     @Test
     void writesDoNotGoOnIfAMemberReportsFailuresAlthoughAllFollowTheLeader() {
-        assertThat(outlook(0).sentence()).isEqualTo("writes go on, also if 1 voter fails");
+        assertThat(outlook(0).sentence()).isEqualTo("writable; tolerates 1 voter failure");
 
         assertThat(outlook(1).sentence()).isEqualTo("writes fail on n2");
         assertThat(outlook(1).goesOn()).isFalse();

@@ -166,7 +166,7 @@ final class FileReplicationTest {
 
         node.time.advance(Duration.ofSeconds(51));
         assertThat(node.health.writeProblem().orElseThrow().sentence())
-                .startsWith("Writes fail: the log has taken no entry of this node for 60 s");
+                .startsWith("Writes fail: the log has accepted no entry from this node for 60 s");
 
         node.log.otherwise = Fate.ANSWERED;
         node.time.advance(Duration.ofSeconds(5));

@@ -59,7 +59,7 @@ public final class Trees {
     /** Explains why {@code place} cannot be created although nothing has exactly this name. */
     public static String twin(Object place) {
         return place
-                + " exists under another spelling, which its disk takes for the same name: rename or delete one of the two";
+                + " exists under another spelling, which its disk treats as the same name: rename or delete one of the two";
     }
 
     /** Like {@link #delete}, with a failure for users. */

@@ -445,7 +445,7 @@ public final class WriteQuorum {
         Map<NodeId, String> reasons = reasons(wanted);
         return Optional.of(idle.stream()
                 .map(id -> id + ": " + reasons.get(id))
-                .collect(Collectors.joining("; ", "too few voters take the files (", ")")));
+                .collect(Collectors.joining("; ", "too few voters accept the files (", ")")));
     }
 
     private boolean isIdle(HoldRequest request) {

@@ -159,7 +159,7 @@ final class CatchUpScan {
             parts.log()
                     .info(
                             LOG,
-                            "catching up takes long: this node now publishes each file as soon as it is complete, so readers"
+                            "catching up is taking a long time: this node now publishes each file as soon as it is complete, so readers"
                                     + " may see part of a change until the node is ready");
             pulls.onChangeGivenUp(change);
         }

@@ -7,7 +7,7 @@ import java.util.Locale;
  * milliseconds since the epoch. 1 means yes. Later versions may add constants.
  */
 public enum PullNumber {
-    MISSING(false, "Missing files on this node", "Look if it does not fall for minutes"),
+    MISSING(false, "Missing files on this node", "Investigate if it does not fall for minutes"),
     UNAVAILABLE(
             false,
             "Missing files that no current member has",
@@ -23,12 +23,12 @@ public enum PullNumber {
             "Page if it is above 0: free some disk space, and the pulls continue by themselves"),
     BLOCKED(
             false,
-            "Complete files that cannot get their paths on this node's disk; changes without them continue",
+            "Complete files that cannot be published on this node's disk; other changes continue",
             "Page if it is above 0: status names the obstacle, for example a symbolic link; remove it, and the files appear"),
-    PAUSED(false, "1 if this node's application or operator has paused pulling", "Look if nobody intended the pause"),
+    PAUSED(false, "1 if this node's application or operator has paused pulling", "Investigate if this is unintended"),
     QUEUE_DEPTH(false, "Pulls that wait for a worker or for verification", ""),
     IN_FLIGHT(false, "Pulls that a worker is processing", ""),
-    PUBLISHING(false, "Complete files that are getting their paths, or are next", ""),
+    PUBLISHING(false, "Complete files that are being published, or are next in line", ""),
     ENQUEUED(true, "Pulls added to the queue, after a registration, a scan or a request", ""),
     SKIPPED_SELF(true, "Registrations skipped because this node wrote the file and has it", ""),
     SKIPPED_LOCAL(true, "Files skipped because they were already here", ""),
@@ -41,25 +41,25 @@ public enum PullNumber {
     FAILED(
             true,
             "Pulls that used up their normal attempts; they are retried with growing pauses",
-            "Look if it grows: the log says why"),
+            "Investigate if it grows: the log says why"),
     DEFERRED(true, "Pulls dropped because a queue was full; a later scan finds the files again", ""),
     CHECKSUM_MISMATCH(
             true,
             "Files that a member sent with a wrong checksum",
-            "Look at each one: the member has a corrupt copy, or memory or disk of this node is faulty"),
+            "Investigate each one: the member has a corrupt copy, or memory or disk of this node is faulty"),
     PEER_LOOKUP_FAILURE(
             true,
             "Attempts that found no peer to ask",
-            "Look if it grows after the start: no other member is known, or none proves the secret"),
-    FILE_NOT_ON_PEER(true, "Answers of peers that they do not have the file", ""),
+            "Investigate if it grows after the start: no other member is known, or authentication with all of them fails"),
+    FILE_NOT_ON_PEER(true, "Responses in which a peer said that it does not have the file", ""),
     UNREACHABLE(
             true,
             "Fetches that failed because the peer was unreachable or the connection broke",
-            "Look if it grows while all members are up"),
+            "Investigate if it grows while all members are up"),
     BAD_OFFSET_SERVER(true, "Partial files that a peer rejected, so that the fetch starts again from zero", ""),
     AUTH_FAILURE(
             true,
-            "Fetches in which one side did not prove the secret",
+            "Fetches that failed authentication",
             "Page if it grows outside a rotation: a secret is wrong, or somebody tampers with the connection"),
     STORAGE_FAILURE(
             true,
@@ -72,7 +72,7 @@ public enum PullNumber {
     CATCH_UP_COMPLETED_AT(
             false,
             "Time when a scan last finished, 0 if none has",
-            "Look if it is older than three times file.replication.catch-up.interval"),
+            "Investigate if it is older than three times file.replication.catch-up.interval"),
     CATCH_UP_SCANS(true, "Finished scans; a scan compares the manifest with this node's files", ""),
     CATCH_UP_ENTRIES_SCANNED(false, "Manifest entries that the latest scan has checked", ""),
     CATCH_UP_ENQUEUED(false, "Missing files that the latest scan has queued", ""),

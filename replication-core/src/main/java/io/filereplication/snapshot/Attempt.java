@@ -266,7 +266,7 @@ final class Attempt {
         if (cause.kind() == StorageException.Kind.NO_ROOM) {
             log.failure(
                     LOG,
-                    "snapshot {} does not fit on this disk: {}. Free some space, and the download goes on",
+                    "snapshot {} does not fit on this disk: {}. Free some space, and the download continues",
                     id,
                     cause.getMessage());
             return "Snapshot " + id + " does not fit on this disk: " + cause.getMessage();

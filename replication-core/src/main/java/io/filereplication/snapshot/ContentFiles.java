@@ -548,7 +548,7 @@ final class ContentFiles {
             changing.unlock();
         }
         failure(
-                "a file of a snapshot was changed or damaged, so members cannot have this snapshot any more: a state machine must not"
+                "a file of a snapshot was changed or damaged, so members cannot fetch this snapshot any more: a state machine must not"
                         + " change the files of a snapshot");
     }
 

@@ -114,7 +114,7 @@ final class OfferRequests {
             Thread.currentThread().interrupt();
             return Offers.Response.failed("this node is closing");
         } catch (RuntimeException | Error e) {
-            parts.log().error(LOG, "a question to {} for snapshots failed unexpectedly", member, e);
+            parts.log().error(LOG, "a request to {} for snapshots failed unexpectedly", member, e);
             return Offers.Response.failed("an unexpected failure");
         }
     }

@@ -75,7 +75,7 @@ public final class Store implements LocalFiles {
     /** A file system has this directory at its top, and only root may read it. */
     private static final String LOST_AND_FOUND = "lost+found";
 
-    private static final String MISNAMED = "has a name that no path can have: rename it";
+    private static final String MISNAMED = "has a name that is not a valid path: rename it";
 
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
@@ -138,7 +138,7 @@ public final class Store implements LocalFiles {
     /** Like {@link #open(Disk, StoreHost, int)}, with other limits of the trash. */
     public static Store open(Disk disk, StoreHost host, int maxPuts, TrashLimits limits) throws StorageException {
         if (maxPuts < 1) {
-            throw new IllegalArgumentException("mostPuts is " + maxPuts + ", it must be at least 1");
+            throw new IllegalArgumentException("maxPuts is " + maxPuts + ", it must be at least 1");
         }
         NodeLog log = NodeLog.of(host.self(), host.group(), host.scheduler());
         for (String directory : List.of(Names.OWN, Names.PARTIAL, Names.KEPT, Names.DIGESTS)) {

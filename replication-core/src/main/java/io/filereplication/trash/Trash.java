@@ -433,7 +433,7 @@ public final class Trash {
             earlyFiles.incrementAndGet();
             log.failure(
                     LOG,
-                    "files leave the trash before their time, because it is full or the disk is; the latest is {}",
+                    "files leave the trash early, because the trash or the disk is full; the latest is {}",
                     file.entry().path());
         }
     }
@@ -491,7 +491,7 @@ public final class Trash {
             }
             names.forEach((number, some) -> sweep(number, file -> some.contains(Names.of(file.entry())), file -> {}));
         } catch (StorageException e) {
-            log.failure(LOG, "cannot take restored files out of the trash; they stay for their time", e);
+            log.failure(LOG, "cannot take restored files out of the trash; they stay until they expire", e);
         } finally {
             changing.unlock();
         }

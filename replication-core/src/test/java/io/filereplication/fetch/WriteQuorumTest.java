@@ -188,7 +188,7 @@ class WriteQuorumTest {
 
         time.advance(Duration.ofSeconds(9));
         assertThat(holders.check(blocked))
-                .contains("too few voters take the files (b: b is firewalled; c: c is firewalled)");
+                .contains("too few voters accept the files (b: b is firewalled; c: c is firewalled)");
         assertThat(held).isNotDone();
         time.advance(Duration.ofSeconds(1));
         var unused = holders.check(blocked);

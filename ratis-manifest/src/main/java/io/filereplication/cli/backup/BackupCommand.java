@@ -35,8 +35,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Writes all files of one log index, with their attributes and times, into a new directory below DIRECTORY, such as "
                     + "2026-12-24T18-59-53Z. 'restore --from' brings them back.",
-            "On the disk of the node's files, a backup consists of hard links and needs no room. On another disk, only files that the last "
-                    + "backup there does not have are copied, and an interrupted backup is continued. Every file is hashed. Never change them.",
+            "On the same disk as the node's files, a backup consists of hard links and needs no space. On another disk, only the files that the"
+                    + " previous backup lacks are copied, and an interrupted backup is continued. Every file is hashed. Never modify the files of a backup.",
             "--list, --check and --prune write no backup, and need no node."
         })
 public final class BackupCommand extends ControlCommand {
@@ -53,7 +53,7 @@ public final class BackupCommand extends ControlCommand {
     @Parameters(
             index = "0",
             paramLabel = "DIRECTORY",
-            description = "The directory of all backups. The node's user must be able to write to it.")
+            description = "The directory that contains the backups. The node's user must be able to write to it.")
     private Path directory = Path.of("");
 
     /** Always a mistake. They are parsed to name the option that the user means. */
@@ -70,32 +70,31 @@ public final class BackupCommand extends ControlCommand {
     @Option(
             names = "--local",
             description =
-                    "Needs no quorum, so the backup may be behind. If the node lacks files after --wait, or has had no leader since its "
-                            + "start, writes the files that the node has.")
+                    "Works without a quorum, so the backup may be out of date. If the node still lacks files after --wait,"
+                            + " or has had no leader since it started, the backup contains the files that the node has.")
     private boolean local;
 
     @Option(
             names = "--prefix",
             paramLabel = "PREFIX",
             description =
-                    "Only files whose paths begin with PREFIX, such as 'sales/'. With --prune: only the backups of this prefix; '' for those of all files.")
+                    "Saves only the files whose paths begin with PREFIX, such as 'sales/'. With --prune, deletes only backups of this prefix; '' selects the full backups.")
     private @Nullable String givenPrefix;
 
     @Option(
             names = "--keep",
             paramLabel = "N",
             description =
-                    "After the backup, deletes all but the newest N of the same cluster and prefix. The newest one that has files "
-                            + "and is intact always stays.")
+                    "After the backup, deletes all but the newest N backups of the same cluster and prefix. The newest intact backup that has files always stays.")
     private @Nullable Integer keep;
 
-    @Option(names = "--prune", description = "Only deletes: all but the newest N of each cluster and prefix.")
+    @Option(names = "--prune", description = "Only deletes old backups, and keeps N of each cluster and prefix.")
     private boolean prune;
 
-    @Option(names = "--dry-run", description = "With --prune: names the backups that would be deleted.")
+    @Option(names = "--dry-run", description = "With --prune, only lists the backups that would be deleted.")
     private boolean dryRun;
 
-    @Option(names = "--list", description = "Lists the backups in DIRECTORY, the oldest first.")
+    @Option(names = "--list", description = "Lists the backups in DIRECTORY, oldest first.")
     private boolean list;
 
     @Option(names = "--check", description = "Hashes every file of the backup DIRECTORY, or of all backups in it.")
@@ -113,7 +112,7 @@ public final class BackupCommand extends ControlCommand {
             return stored.check();
         }
         if (keep != null && "".equals(givenPrefix)) {
-            streams.notice("--prefix is empty, perhaps because a variable is: "
+            streams.notice("--prefix is empty, perhaps because a variable is unset: "
                     + (prune ? "--prune" : "this is a backup of all files, and --keep")
                     + " prunes the backups of all files");
         }
@@ -146,7 +145,7 @@ public final class BackupCommand extends ControlCommand {
         } else if (keep != null && keep < 1) {
             mistake = "--keep is " + keep + ": give at least 1";
         } else if (prune && keep == null) {
-            mistake = "--prune needs the number of backups that stay: add --keep N";
+            mistake = "--prune needs the number of backups to keep: add --keep N";
         } else if (dryRun && !prune) {
             mistake = "--dry-run is for pruning: add --prune --keep N";
         } else if (prefix().getBytes(StandardCharsets.UTF_8).length > FilePath.MAX_BYTES) {
@@ -199,10 +198,10 @@ public final class BackupCommand extends ControlCommand {
         long copied = totals.getOrDefault("copied_bytes", 0L);
         ViewTotals view = ViewTotals.of(totals);
         if (local) {
-            streams.notice("This backup may be behind: it has what this node knows, and no quorum has confirmed that."
+            streams.notice("This backup may be behind: it has this node's state, which no quorum has confirmed."
                     + (view.hasIndex()
                             ? ""
-                            : " It has the node's published files, which may be of different log indexes."));
+                            : " It has the node's published files, which may come from different log indexes."));
         }
         Json json = Json.of("directory", backups.resolve(name).toString())
                 .put("files", files)

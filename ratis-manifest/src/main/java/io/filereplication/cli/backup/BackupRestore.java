@@ -74,7 +74,7 @@ final class BackupRestore {
 
     int run(Commit commit) throws CommandFailure, IOException {
         Instant now = Instant.now();
-        streams.notice("Takes the backup " + backup.directory() + ": " + StoredBackups.describe(backup, now));
+        streams.notice("Using the backup " + backup.directory() + ": " + StoredBackups.describe(backup, now));
         Backup other = choice.ofOtherCluster();
         if (other != null) {
             streams.notice("The older backup " + other.directory() + " is of another cluster: "
@@ -242,7 +242,7 @@ final class BackupRestore {
             return "the node has left " + Amounts.files(backup.excluded()) + " out of the backup";
         }
         if (!backup.hasEveryFile()) {
-            return "the backup may lack files, because --local or an older build has written it";
+            return "the backup may lack files, because it was written with --local or by an older release";
         }
         if (!history.isEmpty() && !history.equals(backup.history())) {
             return "the backup is of another cluster";
@@ -258,10 +258,10 @@ final class BackupRestore {
         }
         if (same > 0 && !canConfirm) {
             streams.notice(
-                    "The node has an older build, and cannot say if it has the bytes of registered files: run 'verify'");
+                    "The node has an older release, which cannot tell if it has the bytes of registered files: run 'verify'");
         }
         if (!command.output.json && same > 0) {
-            streams.result(same + (same == 1 ? " file was" : " files were") + " registered like this already");
+            streams.result(same + (same == 1 ? " file was" : " files were") + " already up to date");
         }
         if (command.dryRun) {
             streams.notice("Nothing was done. " + Amounts.files(restored) + " would be restored, and "

@@ -40,7 +40,7 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         this.backup = backup;
         this.paths = paths;
         if (to != null && paths.named().size() > 1) {
-            throw ExitCode.USAGE.because("--to is the new name of one PATH: restore one after the other");
+            throw ExitCode.USAGE.because("--to renames only one PATH: restore the paths one at a time");
         }
         oldStart = to == null || paths.named().isEmpty()
                 ? ""

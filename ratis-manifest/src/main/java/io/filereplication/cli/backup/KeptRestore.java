@@ -55,7 +55,7 @@ final class KeptRestore {
                     + Change.MAX_OPERATIONS + ": name their directory, with a '/' at its end");
         }
         if (command.version != null && (paths.named().size() > 1 || hasDirectory())) {
-            throw ExitCode.USAGE.because("--from-version is a version of one file: name only that file");
+            throw ExitCode.USAGE.because("--from-version selects a version of one file: name only that file");
         }
     }
 
@@ -79,7 +79,7 @@ final class KeptRestore {
     private int runOnOlderNode(Commit commit) throws CommandFailure, IOException {
         if (hasDirectory() || command.version != null || command.since != null || command.dryRun) {
             throw ExitCode.USAGE.because(
-                    "The node has an older build, which restores only deleted files: name each, without options");
+                    "The node has an older release, which restores only deleted files: name each file, and give no options");
         }
         for (String path : paths.named()) {
             commit.add(Operation.restoreDeleted(Paths.file(path), command.replace));
@@ -147,7 +147,7 @@ final class KeptRestore {
             throw ExitCode.REFUSED.because("These " + times.getCount() + " files were deleted or replaced between "
                     + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMin())) + " and "
                     + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMax()))
-                    + " ago, and some of that may have been right. Nothing was done: see 'restore --list', and say how far"
+                    + " ago, and some of these changes may have been intended. Nothing was done: see 'restore --list', and say how far"
                     + " to go back, for example with --since 30m");
         }
     }
@@ -169,7 +169,7 @@ final class KeptRestore {
     }
 
     private static CommandFailure registered(FileEntry present, String wayOut) {
-        return ExitCode.REFUSED.because(present.path() + " is registered with version " + present.lsn()
+        return ExitCode.REFUSED.because(present.path() + " is registered at log position " + present.lsn()
                 + ". Nothing was done: " + wayOut + ", or leave it out");
     }
 
@@ -183,7 +183,7 @@ final class KeptRestore {
         if (replacedStay > 0) {
             streams.notice(Amounts.files(replacedStay)
                     + " with an earlier version " + (replacedStay == 1 ? "stays as it is" : "stay as they are")
-                    + ": --replace takes that version");
+                    + ": --replace restores that version");
         }
         for (String path : unrestored) {
             if (command.version != null) {

@@ -26,8 +26,8 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "restore",
         description = {
-            "Registers deleted or replaced files again, each with its last earlier content. Up to 10,000 files are one change.",
-            "Every node keeps such files in its trash, by default for a day and up to a tenth of its disk.",
+            "Registers deleted or replaced files again, each with its previous content. Up to 10,000 files form one atomic change.",
+            "Every node keeps such files in its trash, by default for a day and in up to a tenth of its disk.",
             "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
                     + "This includes registered files whose bytes the node has lost."
         })
@@ -44,27 +44,26 @@ public final class RestoreCommand extends ControlCommand {
             fallbackValue = "",
             paramLabel = "PREFIX",
             description =
-                    "Lists the versions that this node can restore and whose paths begin with PREFIX: size, time of the delete or "
-                            + "replacement, path. With --json, replaced versions are listed only with --replace.")
+                    "Lists the versions that this node can restore, for paths that begin with PREFIX. With --json, replaced versions are listed only with --replace.")
     private @Nullable String list;
 
     @Option(
             names = "--replace",
             description =
-                    "Replaces registered files: by the version before the present one, or with --from by that of the backup.")
+                    "Replaces registered files with their previous versions, or with the versions in the backup that --from names.")
     boolean replace;
 
     @Option(
             names = "--from-version",
-            paramLabel = "VERSION",
-            description = "Takes this version of the file, as --list shows it.")
+            paramLabel = "LOG_POSITION",
+            description = "Restores the version of the file with this log position, as --list shows it.")
     @Nullable
     String version;
 
     @Option(
             names = "--since",
             paramLabel = "DURATION",
-            description = "Only files that were deleted or replaced in this time, such as 30m.")
+            description = "Restores only the files that were deleted or replaced within this time, such as 30m.")
     @Nullable
     Duration since;
 
@@ -72,28 +71,28 @@ public final class RestoreCommand extends ControlCommand {
             names = "--from",
             paramLabel = "DIRECTORY",
             description =
-                    "A backup, or the directory of all backups for the newest one. Without PATH, all its files are restored.")
+                    "A backup, or a directory of backups to use the newest one. Without PATH, all files of the backup are restored.")
     private @Nullable Path from;
 
     @Option(
             names = "--to",
             paramLabel = "PATH",
-            description = "With --from: restores the one named PATH under this name, or all files into this directory.")
+            description = "With --from, restores the one named PATH under this name, or all files into this directory.")
     @Nullable
     String to;
 
     @Option(
             names = "--delete",
             description =
-                    "With --from: deletes the files that the backup does not have, only below the named PATHs and its prefix.")
+                    "With --from, deletes the files that the backup lacks, but only below the named PATHs and the backup's prefix.")
     boolean delete;
 
     @Option(
             names = "--force",
-            description = "With --delete: also if the backup is empty, may lack files, or is of another cluster.")
+            description = "Allows --delete if the backup is empty, may be incomplete, or is from another cluster.")
     boolean force;
 
-    @Option(names = "--dry-run", description = "Only names the files that would be restored and deleted.")
+    @Option(names = "--dry-run", description = "Only lists the files that would be restored and deleted.")
     boolean dryRun;
 
     @Mixin
@@ -128,7 +127,8 @@ public final class RestoreCommand extends ControlCommand {
         } else if (from == null && paths.isEmpty() == (list == null)) {
             mistake = "Name the files to restore, or give --list alone to see what can be restored";
         } else if (from != null && (version != null || since != null)) {
-            mistake = "--from-version and --since are for the versions that a node keeps: leave them out, or --from";
+            mistake =
+                    "--from-version and --since are for the versions that a node keeps: leave out either these options or --from";
         } else if (force && !delete) {
             mistake = "--force is for --delete: leave it out. --replace replaces registered files";
         }

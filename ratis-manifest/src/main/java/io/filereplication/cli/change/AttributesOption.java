@@ -14,7 +14,7 @@ public final class AttributesOption {
     @Option(
             names = {"-a", "--attribute"},
             paramLabel = "KEY=VALUE",
-            description = "An attribute of the files, for applications; can be repeated.")
+            description = "Stores an attribute with the files, for applications to read; can be repeated.")
     private List<String> given = new ArrayList<>();
 
     /** Returns the attributes by name. Rejects a name with two values. */

@@ -18,8 +18,8 @@ import picocli.CommandLine.Option;
 @Command(
         name = "change",
         description = {
-            "Puts and deletes files together or not at all, for example when small files are merged into a large one.",
-            "If a path to delete is not registered, the rest is done and the command ends with exit code 3."
+            "Puts and deletes files in one atomic change, for example to replace small files with a merged one.",
+            "If a path to delete is not registered, the rest of the change is still made, and the exit code is 3."
         })
 public final class ChangeCommand extends ControlCommand {
     private static final String ABSENT = "absent";
@@ -37,18 +37,18 @@ public final class ChangeCommand extends ControlCommand {
             names = "--put-from",
             paramLabel = "LIST",
             description =
-                    "Like --put for each SOURCE=PATH in LIST, in lines or separated by NUL; '-' is the standard input.")
+                    "Works like --put for each SOURCE=PATH in the file LIST, separated by line breaks or by NUL; '-' is the standard input.")
     private @Nullable String putList;
 
-    @Option(names = "--rm-from", paramLabel = "LIST", description = "Like --rm for each path in LIST.")
+    @Option(names = "--rm-from", paramLabel = "LIST", description = "Works like --rm for each path in the file LIST.")
     private @Nullable String deleteList;
 
     @Option(
             names = "--expect",
-            paramLabel = "PATH=VERSION",
+            paramLabel = "PATH=LOG_POSITION",
             description =
-                    "Refuses the change unless PATH, which it puts or deletes, still has this version: the field 'lsn' of "
-                            + "'stat --json', or '" + ABSENT + "'.")
+                    "Rejects the change unless PATH still has this log position. The change must put or delete PATH. Give the field 'lsn' of 'stat --json', or '"
+                            + ABSENT + "'.")
     private List<String> expected = new ArrayList<>();
 
     @Mixin
@@ -88,7 +88,7 @@ public final class ChangeCommand extends ControlCommand {
             String version = each.substring(sign + 1);
             if (version.contains("/")) {
                 throw ExitCode.USAGE.because(
-                        "--expect is '" + each + "', which has no version: add =VERSION or =" + ABSENT);
+                        "--expect is '" + each + "', which has no log position: add =LOG_POSITION or =" + ABSENT);
             }
             commit.expect(each.substring(0, sign), version.equals(ABSENT) ? "" : version);
         }

@@ -57,7 +57,7 @@ public final class Commit {
 
     private static CommandFailure tooLarge(String what) {
         return ExitCode.USAGE.because(
-                "One change cannot have " + what + ". Nothing was done: divide it, or use 'sync' or 'put -r'");
+                "One change cannot have " + what + ". Nothing was done: split it, or use 'sync' or 'put -r'");
     }
 
     /** Adds a condition. {@code version} is the field {@code lsn} of {@code stat --json}, or empty if the path must be unregistered. */
@@ -212,7 +212,7 @@ public final class Commit {
     private static CommandFailure unfinished(CommandFailure failure, long done, long files) {
         ExitCode code = failure.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED;
         return code.because(
-                done + " of " + files + " files are done, then this happened: " + failure.getMessage()
+                done + " of " + files + " files were done before this failure: " + failure.getMessage()
                         + ". Run the command again for the rest",
                 failure);
     }

@@ -23,7 +23,7 @@ public final class Consent {
 
     @Option(
             names = {"-y", "--yes"},
-            description = "Asks no question on a terminal, such as before a delete that cannot be undone.")
+            description = "Skips the confirmation on a terminal, such as before a delete that cannot be undone.")
     private boolean isGiven;
 
     /** Warns and returns true if the files that these changes delete and replace do not all fit into the node's trash. An older node cannot tell. */

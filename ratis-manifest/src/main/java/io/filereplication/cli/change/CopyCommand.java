@@ -31,8 +31,8 @@ import picocli.CommandLine.Parameters;
 /** {@code cp} and {@code mv}. Both plan and check all files before the first change. */
 public abstract class CopyCommand extends ControlCommand {
     private static final String TARGETS =
-            "A file goes into TARGET if that ends with '/' or is a directory, or if there are several sources."
-                    + " With -r, a/x of the directory a becomes TARGET/x. '.' is the top directory.";
+            "A file goes into TARGET if TARGET ends with '/' or is a directory, or if there are several sources."
+                    + " With -r, the contents of a directory go below TARGET, so a/x becomes TARGET/x. '.' is the top directory.";
 
     /**
      * Begins the name of a parked marker. A move of several changes first renames {@code a/_SUCCESS} to {@code a/.fr-moving._SUCCESS}, and
@@ -53,12 +53,12 @@ public abstract class CopyCommand extends ControlCommand {
 
     @Option(
             names = {"-r", "--recursive"},
-            description = "Also takes directories, with all files below them.")
+            description = "Also accepts directories, and includes all files below them.")
     private boolean recursive;
 
     @Option(
             names = {"-f", "--force"},
-            description = "Replaces other files that are registered at the new paths.")
+            description = "Replaces files that are already registered at the new paths.")
     private boolean force;
 
     @Mixin
@@ -72,7 +72,7 @@ public abstract class CopyCommand extends ControlCommand {
     @Command(
             name = "cp",
             description = {
-                "Copies files within the cluster, with their attributes. Up to 10,000 files are one change.",
+                "Copies files within the cluster, with their attributes. Up to 10,000 files form one atomic change.",
                 TARGETS
             })
     public static final class Cp extends CopyCommand {
@@ -84,7 +84,7 @@ public abstract class CopyCommand extends ControlCommand {
     @Command(
             name = "mv",
             description = {
-                "Moves files within the cluster. Up to 5,000 files are one change. Beyond that, each file is always at its old or its new path.",
+                "Moves files within the cluster. Up to 5,000 files form one atomic change. During a larger move, each file is at either its old or its new path.",
                 TARGETS
             })
     public static final class Mv extends CopyCommand {
@@ -193,7 +193,7 @@ public abstract class CopyCommand extends ControlCommand {
     private void addSource(String typed) throws CommandFailure {
         if (RegisteredFiles.isTop(typed)) {
             throw ExitCode.USAGE.because(
-                    "'" + typed + "' would mean every file, and no target is outside of that: name a path");
+                    "'" + typed + "' would mean every file, so the target would be inside the source: name a path");
         }
         Name source = Name.of(typed);
         if (source.isDirectory() && !recursive) {
@@ -276,7 +276,7 @@ public abstract class CopyCommand extends ControlCommand {
         Name above = sourceAbove(to);
         if (above != null) {
             throw ExitCode.USAGE.because(from + " would become " + to + ", which is in the source " + above
-                    + " itself. Nothing was done: go by way of another directory");
+                    + " itself. Nothing was done: use a temporary directory in between");
         }
     }
 

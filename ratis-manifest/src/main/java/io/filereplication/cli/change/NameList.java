@@ -114,14 +114,14 @@ public final class NameList {
 
     private void endName() throws CommandFailure, IOException {
         if (number > MAX_NAMES) {
-            throw ExitCode.USAGE.because("The list has more than " + MAX_NAMES + " names: divide it");
+            throw ExitCode.USAGE.because("The list has more than " + MAX_NAMES + " names: split it");
         }
         String text = new String(name, 0, length, StandardCharsets.UTF_8);
         // Editors of Windows begin a file with a byte order mark.
         text = number == 1 && text.startsWith("\uFEFF") ? text.substring(1) : text;
         if (hasLines && warnings < MAX_WARNINGS && PADDED.matcher(text).find()) {
             String warning = "Warning: line " + number + " of " + list + ", <" + text + ">, has quotes or spaces that"
-                    + " count as a part of a name: remove them, or separate the names by NUL if they are meant";
+                    + " count as a part of a name: remove them, or separate the names by NUL if they are intended";
             streams.notice(++warnings < MAX_WARNINGS ? warning : warning + ". Further lines are not checked");
         }
         if (text.indexOf('\uFFFD') >= 0 && !isUtf8()) {

@@ -16,15 +16,14 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "register",
         description = {
-            "Registers files that already lie below the node's directory of files, without a copy. Each file is registered by itself.",
-            "Registered paths are left alone, so an interrupted command can be run again. Never change the bytes of these files afterwards. "
-                    + "Ends with exit code 3 if a file could not be registered."
+            "Registers files that are already in the node's storage root, without copying them. Each file is a separate change.",
+            "Registered paths are skipped, so you can repeat an interrupted command. Never modify the files afterwards. The exit code is 3 if a file could not be registered."
         })
 public final class RegisterCommand extends ControlCommand {
     @Parameters(
             paramLabel = "PREFIX",
             description =
-                    "Only files whose paths begin with PREFIX, such as 'sales/'; '' for all. Paths begin below the node's files.")
+                    "Registers the files whose paths begin with PREFIX, such as 'sales/'; '' selects all files. Paths are relative to the storage root.")
     private String prefix = "";
 
     @Mixin
@@ -34,7 +33,7 @@ public final class RegisterCommand extends ControlCommand {
     public Integer call() throws CommandFailure {
         if (prefix.startsWith("/")) {
             throw ExitCode.USAGE.because(
-                    "No path begins with '/': give the part of " + prefix + " below the node's directory of files");
+                    "No path begins with '/': give the part of " + prefix + " below the node's storage root");
         }
         var register = RegisterProto.newBuilder().setPrefix(prefix).putAllAttributes(attributes.all());
         int code = run(RequestProto.newBuilder().setRegister(register), this::print, this::sentence);
@@ -56,7 +55,7 @@ public final class RegisterCommand extends ControlCommand {
                 + (failed > 0 ? ", " + failed + " could not be registered" : "")
                 + (registered + failed == 0
                         ? ": there is no unregistered file whose path begins with '" + prefix
-                                + "'. Paths begin below the node's directory of files"
+                                + "'. Paths are relative to the node's storage root"
                         : "");
     }
 }

@@ -21,9 +21,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "rm",
         description = {
-            "Deletes files from the cluster in one change. They go to the trash of each node, by default for a day: see 'restore' and 'trash empty'.",
-            "If they do not all fit there, the command says so, and asks first on a terminal.",
-            "A directory or a list of more than 10,000 files needs several changes."
+            "Deletes files from the cluster in one atomic change. They go to the trash of each node, by default for a day: see 'restore' and 'trash empty'.",
+            "If they do not all fit into the trash, the command warns, and asks for confirmation on a terminal.",
+            "A directory or a list with more than 10,000 files is deleted in several changes."
         })
 public final class RmCommand extends ControlCommand {
     private static final Spool.Codec<Name, NameProto> NAMES = new Spool.Codec<>(
@@ -43,7 +43,7 @@ public final class RmCommand extends ControlCommand {
             description = "Also deletes directories, with all files below them.")
     private boolean recursive;
 
-    @Option(names = "--all", description = "With -r and without a path: deletes every file of the cluster.")
+    @Option(names = "--all", description = "With -r and without a path, deletes every file of the cluster.")
     private boolean all;
 
     @Option(

@@ -31,15 +31,15 @@ public final class TrashCommand {
     @Command(
             name = "empty",
             description = {
-                "Deletes the files in the trash of every member for good. Registered files stay.",
-                "Ends with exit code 8 if a member did not respond, is too old, or still has files."
+                "Permanently deletes the files in the trash of every member. Registered files are not affected.",
+                "The exit code is 8 if a member did not respond, runs a release without this command, or still has some of the files."
             })
     public static final class Empty extends ControlCommand {
         @Parameters(
                 arity = "0..1",
                 paramLabel = "PATH",
                 description =
-                        "Only the earlier versions of this file, or of the files below this directory; default: all.")
+                        "Deletes only the earlier versions of this file, or of the files below this directory; default: all.")
         private @Nullable String path;
 
         @Mixin

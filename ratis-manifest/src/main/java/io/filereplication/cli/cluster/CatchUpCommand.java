@@ -13,15 +13,15 @@ import picocli.CommandLine.Option;
 @Command(
         name = "catch-up",
         description = {
-            "Makes this node look for missing files now, not at the next interval, and pull them.",
-            "Ends when no file is missing."
+            "Makes this node scan for missing files immediately, and fetch them.",
+            "The command waits until no file is missing."
         })
 public final class CatchUpCommand extends ControlCommand {
     @Option(
             names = "--wait",
             paramLabel = "DURATION",
             defaultValue = "10m",
-            description = "How long to wait, 0 for not at all; default: ${DEFAULT-VALUE}.")
+            description = "How long to wait; 0 does not wait; default: ${DEFAULT-VALUE}.")
     private Duration wait = Duration.ofMinutes(10);
 
     @Override

@@ -16,8 +16,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(
         name = "member",
-        description =
-                "Adds a member to the group, removes one, recovers a group without a quorum, or ends an upgrade of all members.",
+        description = "Adds or removes a member, recovers a group that has lost its quorum, or completes an upgrade.",
         synopsisSubcommandLabel = "COMMAND",
         mixinStandardHelpOptions = true)
 public final class MemberCommand {
@@ -41,7 +40,7 @@ public final class MemberCommand {
     @Command(name = "add", description = "Adds a running node that was started with --join.")
     public static final class Add extends Change {
         @Parameters(
-                paramLabel = "ID=HOST:RAFT_PORT:STREAM_PORT",
+                paramLabel = "ID=HOST:RAFT_PORT:DATA_PORT",
                 description = "The new member, with the addresses of its --peer option.")
         private String member = "";
 
@@ -68,7 +67,10 @@ public final class MemberCommand {
         }
     }
 
-    @Command(name = "remove", description = "Removes a member, running or not. Do not use its id again.")
+    @Command(
+            name = "remove",
+            description =
+                    "Removes a member, whether or not it is running. If the node has --join, it joins again at its next start.")
     public static final class Remove extends Change {
         @Parameters(paramLabel = "ID", description = "The member.")
         private String member = "";
@@ -89,7 +91,7 @@ public final class MemberCommand {
     @Command(
             name = "enable-format",
             description =
-                    "Enables a new log format now, not a day after the last member was upgraded. Then no member can return to the older build.")
+                    "Enables a new log format immediately, instead of a day after the last member was upgraded. After that, no member can return to the older release.")
     public static final class EnableFormat extends ControlCommand {
         @Override
         public Integer call() throws CommandFailure {
@@ -97,7 +99,7 @@ public final class MemberCommand {
                     RequestProto.newBuilder().setEnableFormat(EnableFormatProto.getDefaultInstance()),
                     finding -> {},
                     totals -> "Log format " + totals.getOrDefault("format", 0L)
-                            + " is enabled. This is the newest one of this node's build");
+                            + " is enabled. This is the newest format of this node's release");
         }
     }
 

@@ -19,9 +19,9 @@ import picocli.CommandLine.Option;
 @Command(
         name = "status",
         description = {
-            "Says if writes go on, and shows the members of the group: address, role, log index applied, lag, readiness, missing files, problems, failures.",
+            "Shows whether the group accepts writes, and the state of each member, including its lag, missing files and problems.",
             "LAG is the number of log entries that a member has not applied yet. OLDEST is how long its oldest missing file has been missing.",
-            "TRASH is the size of the deleted and replaced files that it can restore, with the age of the oldest."
+            "TRASH is the size of the deleted and replaced files that a member can restore, and the age of the oldest one."
         })
 public final class StatusCommand extends ControlCommand {
     private static final long PAUSE_MILLIS = 100;
@@ -35,13 +35,13 @@ public final class StatusCommand extends ControlCommand {
             description = "Refreshes the output until it is stopped, by default every ${FALLBACK-VALUE}.")
     private @Nullable Duration watch;
 
-    @Option(names = "--local", description = "Shows only this node, and asks no other member.")
+    @Option(names = "--local", description = "Shows only this node, without contacting the other members.")
     private boolean local;
 
     @Option(
             names = "--check",
             description =
-                    "Ends with exit code 8 unless every listed member answers, applies the log, is caught up and has no problem.")
+                    "Exits with 8 unless every listed member responds, applies the log, is caught up and has no problem.")
     private boolean check;
 
     @Option(

@@ -23,16 +23,15 @@ import picocli.CommandLine.Parameters;
         name = "verify",
         description = {
             "Hashes this node's files, and pulls damaged and missing files from other members.",
-            "Also counts unregistered files below the storage root and lists up to 10,000 of them, but does not touch them. "
-                    + "Names directories that it cannot read, and names that no path can have. "
-                    + "Ends with exit code 8 if files stay damaged or missing."
+            "Also counts the unregistered files below the storage root and lists up to 10,000 of them, but does not touch them."
+                    + " Reports unreadable directories, and file names that are not valid paths. The exit code is 8 if files stay damaged or missing."
         })
 public final class VerifyCommand extends ControlCommand {
     @Parameters(
             arity = "0..1",
             paramLabel = "PREFIX",
             defaultValue = "",
-            description = "Only paths that begin with PREFIX; default: all.")
+            description = "Verifies only the paths that begin with PREFIX; default: all.")
     private String prefix = "";
 
     @Option(
@@ -52,12 +51,12 @@ public final class VerifyCommand extends ControlCommand {
 
     @Option(
             names = "--accept",
-            description = "First accepts the manifest, although this node's files belong to another history. "
-                    + "Files that are not in the manifest then go to the trash. "
-                    + "Refused if they do not all fit there.")
+            description =
+                    "First accepts the manifest, even if this node's files belong to another history or its storage root was replaced."
+                            + " Files of another history that are not in the manifest go to the trash. The command fails if they do not all fit there.")
     private boolean accept;
 
-    @Option(names = "--force", description = "With --accept: deletes these files even if they cannot be restored.")
+    @Option(names = "--force", description = "With --accept, deletes these files even if they cannot be restored.")
     private boolean force;
 
     static final class SizeConverter implements ITypeConverter<Long> {
@@ -90,9 +89,9 @@ public final class VerifyCommand extends ControlCommand {
             status = files.status();
         }
         if (status.trash() == null && !status.problems().isEmpty()) {
-            throw ExitCode.REFUSED.because("--accept is for all files, not only for '" + prefix
-                    + "', and the node's build cannot tell which it"
-                    + " would delete. Nothing was done: leave out the prefix or --accept");
+            throw ExitCode.REFUSED.because(
+                    "--accept is for all files, not only for '" + prefix
+                            + "', and the node's release cannot tell which files it would delete. Nothing was done: leave out the prefix or --accept");
         }
         return status.trash() != null;
     }

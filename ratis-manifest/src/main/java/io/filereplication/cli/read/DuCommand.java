@@ -21,8 +21,8 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "du",
         description = {
-            "Sums up the registered files of a directory and of its subdirectories, by this node's manifest. The total comes last.",
-            "Without PATH, also shows this node's trash: on the standard error, or with --json in the total."
+            "Shows the size and number of the registered files in a directory and its subdirectories, according to this node's manifest. The total comes last.",
+            "Without PATH, also shows this node's trash on the standard error, or as part of the total with --json."
         })
 public final class DuCommand extends ControlCommand {
     /** The directories of the last file, innermost first. The files of a directory are adjacent in path order. */
@@ -38,7 +38,7 @@ public final class DuCommand extends ControlCommand {
             names = "--depth",
             paramLabel = "N",
             defaultValue = "1",
-            description = "How many levels of subdirectories to show; 0: only the total. Default: ${DEFAULT-VALUE}.")
+            description = "How many levels of subdirectories to show; 0 shows none. Default: ${DEFAULT-VALUE}.")
     private int depth = 1;
 
     private NodeStatus.@Nullable Trash trash;

@@ -32,8 +32,7 @@ import picocli.CommandLine.Spec;
         description = {
             "Copies a registered file out of the cluster, from this node's verified copy.",
             "The target appears only when it is complete and its SHA-256 is correct.",
-            "With -r, copies the files of a directory as they are at one log index: a/x of the directory a becomes TARGET/x. "
-                    + "Files of TARGET that differ are replaced, and other files stay."
+            "With -r, copies the files of a directory as they were at one log index, so a/x becomes TARGET/x. Files in TARGET that differ are replaced, and other files stay."
         })
 public final class GetCommand extends ControlCommand {
     private static final String STANDARD_OUTPUT = "-";
@@ -45,7 +44,7 @@ public final class GetCommand extends ControlCommand {
     @Parameters(
             index = "0",
             paramLabel = "PATH",
-            description = "The path of the file in the cluster, or with -r of a directory; '.' for all files.")
+            description = "The path of a file in the cluster, or of a directory with -r; '.' selects all files.")
     private String path = "";
 
     @Parameters(
@@ -67,12 +66,13 @@ public final class GetCommand extends ControlCommand {
 
     @Option(
             names = {"-f", "--force"},
-            description = "Replaces an existing target; for a directory, also links in the place of files.")
+            description =
+                    "Replaces an existing target. For a directory, also replaces links that are in the way of files.")
     private boolean force;
 
     @Option(
             names = {"-r", "--recursive"},
-            description = "Also takes a directory, with all files below it.")
+            description = "Also accepts a directory, and copies all files below it.")
     private boolean recursive;
 
     @Override

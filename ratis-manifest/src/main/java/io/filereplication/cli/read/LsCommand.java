@@ -19,8 +19,8 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "ls",
         description = {
-            "Lists the registered files in this node's manifest, in path order: size, time of registration, path.",
-            "To read in pages, give --limit, and for the next page also --after with the last path."
+            "Lists the registered files in this node's manifest, sorted by path. Each line has the size, the time of registration and the path.",
+            "To list the files in pages, give --limit. For each further page, also give --after with the last path of the previous page."
         })
 public final class LsCommand extends ControlCommand {
 
@@ -28,16 +28,16 @@ public final class LsCommand extends ControlCommand {
             arity = "0..1",
             paramLabel = "PREFIX",
             defaultValue = "",
-            description = "Only paths that begin with PREFIX; default: all.")
+            description = "Lists only the paths that begin with PREFIX; default: all.")
     private String prefix = "";
 
-    @Option(names = "--after", paramLabel = "PATH", description = "Only paths after this one.")
+    @Option(names = "--after", paramLabel = "PATH", description = "Lists only the paths after this one.")
     private @Nullable String after;
 
     @Option(
             names = {"-n", "--limit"},
             paramLabel = "N",
-            description = "The largest number of files to list; default: all.")
+            description = "The maximum number of files to list; default: all.")
     private @Nullable Long limit;
 
     @Override

@@ -91,8 +91,8 @@ final class TreeDownload {
         long others = found.files() - copied - unchanged;
         if (others < 0 && found.isComplete()) {
             throw ExitCode.FAILED.because(
-                    target() + " lacks " + -others + " of the files: its disk takes different names for the same,"
-                            + " such as upper and lower case, or another program deletes files. Choose another target");
+                    target() + " lacks " + -others
+                            + " of the files: its disk treats different names as equal, such as upper and lower case, or another program deletes files. Choose another target");
         }
         ViewTotals view = ViewTotals.of(totals);
         print(view, Math.max(0, others));
@@ -253,7 +253,7 @@ final class TreeDownload {
         }
         if (others > 0) {
             command.streams.notice("Other files that stay in " + directory + ": " + others
-                    + ". For exactly the files of the cluster, choose a new directory");
+                    + ". To get only the files of the cluster, choose a new directory");
         }
     }
 }

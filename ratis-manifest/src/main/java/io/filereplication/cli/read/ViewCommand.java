@@ -24,7 +24,7 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "view",
         description = {
-            "Makes a directory with the files of one log index, as hard links. Only read these files.",
+            "Creates a directory with hard links to the files of one log index. Never modify these files.",
             "With --follow, DIRECTORY/current always points to the newest such directory."
         })
 public final class ViewCommand extends ControlCommand {
@@ -35,30 +35,30 @@ public final class ViewCommand extends ControlCommand {
     @Parameters(
             index = "0",
             paramLabel = "PREFIX",
-            description = "Only files whose paths begin with PREFIX, such as 'sales/'; '' for all.")
+            description = "Includes the files whose paths begin with PREFIX, such as 'sales/'; '' selects all files.")
     private String prefix = "";
 
     @Parameters(
             index = "1",
             paramLabel = "DIRECTORY",
-            description = "A new directory outside the node's files, on the same file system.")
+            description = "A new directory outside the node's storage root, on the same file system.")
     private Path directory = Path.of("");
 
-    @Option(names = "--follow", description = "Makes a new directory after each change, until you stop the command.")
+    @Option(names = "--follow", description = "Creates a new view after each change, until you stop the command.")
     private boolean follow;
 
     @Option(
             names = "--keep",
             paramLabel = "DURATION",
             defaultValue = "1h",
-            description = "With --follow: how long a replaced view stays for its readers; default: ${DEFAULT-VALUE}.")
+            description = "With --follow, how long a replaced view stays for its readers; default: ${DEFAULT-VALUE}.")
     private Duration keep = Duration.ofHours(1);
 
     @Option(
             names = "--interval",
             paramLabel = "DURATION",
             defaultValue = "1s",
-            description = "With --follow: how often to check for changed files; default: ${DEFAULT-VALUE}.")
+            description = "With --follow, how often to check for changed files; default: ${DEFAULT-VALUE}.")
     private Duration interval = Duration.ofSeconds(1);
 
     @Option(

@@ -22,10 +22,10 @@ import picocli.CommandLine.Option;
 @Command(
         name = "node",
         description = {
-            "Runs a node until SIGTERM or Ctrl-C stops it, with exit code 0.",
-            "Ends with exit code 1 if only a restart helps, for example if the Raft log cannot be written: let a supervisor restart it.",
+            "Runs a node. SIGTERM or Ctrl-C stops it cleanly, with exit code 0.",
+            "The node exits with 1 if only a restart helps, for example if the Raft log cannot be written. Let a service manager restart it.",
             "Settings come from DIR/" + NodeProperties.FILE_NAME
-                    + " or another file. Options override the file. Relative paths in the file start at DIR."
+                    + " or another file. Options override the file. Relative paths in the file are resolved against DIR."
         },
         mixinStandardHelpOptions = true)
 public final class NodeCommand extends Subcommand {

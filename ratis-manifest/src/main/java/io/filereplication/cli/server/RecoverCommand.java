@@ -35,8 +35,8 @@ import picocli.CommandLine.Option;
 @Command(
         name = "recover",
         description = {
-            "Makes a stopped member a group of one, after the quorum was lost for good. Without --force, only reports what the member has.",
-            "Give it the options that 'fr node' gets, or the --dir of an embedded server."
+            "Turns a stopped member into a group of one, after the quorum was lost permanently. Without --force, only reports what the member has.",
+            "Give it the same options as 'fr node', or the --dir of an embedded server."
         },
         mixinStandardHelpOptions = true)
 public final class RecoverCommand extends Subcommand {
@@ -55,7 +55,7 @@ public final class RecoverCommand extends Subcommand {
     @Option(
             names = "--force",
             description =
-                    "Begins a new history with this member's manifest. Changes that this member never received are lost.")
+                    "Starts a new history with this member's manifest. Changes that this member never received are lost.")
     private boolean force;
 
     @Override

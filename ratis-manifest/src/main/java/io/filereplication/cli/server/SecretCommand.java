@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(
         name = "secret",
-        description = "Makes the secret that the members share.",
+        description = "Generates the secret that the members share.",
         synopsisSubcommandLabel = "COMMAND",
         mixinStandardHelpOptions = true)
 public final class SecretCommand {
@@ -33,7 +33,7 @@ public final class SecretCommand {
     @Command(
             name = "generate",
             description = {
-                "Makes a new secret, as a line ID:SECRET.",
+                "Generates a new secret, and writes it as a line ID:SECRET.",
                 "Give the same file to every member. To rotate secrets without downtime: add the new line after the old one on "
                         + "all nodes, then move it to the top on all nodes, then remove the old line. See the operations guide."
             },
@@ -42,7 +42,7 @@ public final class SecretCommand {
         @Parameters(
                 arity = "0..1",
                 paramLabel = "FILE",
-                description = "A new file that only its owner can read; default: the standard output.")
+                description = "The file to create, which only its owner can read; default: the standard output.")
         private @Nullable Path file;
 
         @Option(
@@ -56,7 +56,7 @@ public final class SecretCommand {
         @Option(
                 names = "--s3",
                 description =
-                        "Makes a key for S3 clients instead, in the format of ~/.aws/credentials. A node reads DIR/s3-keys.")
+                        "Generates a key for S3 clients instead, in the format of ~/.aws/credentials. A node reads DIR/s3-keys.")
         private boolean isForS3;
 
         @Override

@@ -23,10 +23,10 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "put",
         description = {
-            "Copies files into the cluster and registers them in one change. Replaces files with the same paths.",
-            "When the command ends, a majority of the voters holds the files, and a majority has registered them.",
-            "With -r, files that are registered like this already are not copied, and up to 10,000 others are one change. More are put in "
-                    + "several changes, with markers such as _SUCCESS last. If the command is interrupted, run it again. See also 'sync'."
+            "Copies files into the cluster and registers them in one atomic change. Replaces files with the same paths.",
+            "When the command succeeds, a majority of the voters holds the files, and a majority has registered them.",
+            "With -r, unchanged files are skipped, and up to 10,000 others form one atomic change."
+                    + " More files are put in several changes, with markers such as _SUCCESS last. If the command is interrupted, run it again. See also 'sync'."
         })
 public final class PutCommand extends ControlCommand {
     @Parameters(
@@ -35,7 +35,7 @@ public final class PutCommand extends ControlCommand {
             hideParamSyntax = true,
             description = {
                 "A file to copy ('-' is the standard input) and its path in the cluster, such as metrics/2026-11-22.parquet.",
-                "Or several files and a directory in the cluster, which ends with '/'. '/' alone is the top."
+                "You can also give several files, followed by a directory in the cluster that ends with '/'. A single '/' is the top directory."
             })
     private List<String> arguments = new ArrayList<>();
 
@@ -49,7 +49,7 @@ public final class PutCommand extends ControlCommand {
             names = "--files-from",
             paramLabel = "LIST",
             description =
-                    "SOURCE is a directory. Puts only its files that LIST names, in lines or separated by NUL; '-' is the standard input: "
+                    "SOURCE is a directory. Puts only the files that LIST names, separated by line breaks or by NUL; '-' is the standard input, as in "
                             + "'cd out && find . -name \"*.csv\" | fr put --files-from - . sales/'.")
     private @Nullable String list;
 
@@ -105,8 +105,7 @@ public final class PutCommand extends ControlCommand {
                     }
                 });
             } else if (unchanged > 0 && !output.quiet) {
-                streams.result(
-                        unchanged + (unchanged == 1 ? " file was" : " files were") + " registered like this already");
+                streams.result(unchanged + (unchanged == 1 ? " file was" : " files were") + " already up to date");
             }
             if (change.isSourceEmpty() && !output.quiet) {
                 streams.notice("There are no files to put");

@@ -169,7 +169,7 @@ public final class SourceTree implements AutoCloseable {
             throws CommandFailure, IOException {
         if (++visited > NameList.MAX_NAMES) {
             throw ExitCode.USAGE.because(
-                    directory + " has more than " + NameList.MAX_NAMES + " files. Nothing was done: take it in parts");
+                    directory + " has more than " + NameList.MAX_NAMES + " files. Nothing was done: put it in parts");
         }
         if (visited % 1_000 == 0) {
             progress.show("finding files", files, 0, false);
@@ -196,7 +196,7 @@ public final class SourceTree implements AutoCloseable {
                     file,
                     name,
                     stamp,
-                    followsLinks ? "is a link to nothing that this user can reach" : "is a link; -L follows links");
+                    followsLinks ? "is a link whose target is missing or inaccessible" : "is a link; -L follows links");
         } else if (!stamp.isDirectory()) {
             leaveOut(file, name, stamp, "is not a file");
         } else if (excludes.matches(name, true)) {
@@ -258,7 +258,7 @@ public final class SourceTree implements AutoCloseable {
         try {
             FilePath path = FilePath.of(below + name);
             if (path.isHidden()) {
-                reject(path + " is a path that nodes keep for themselves");
+                reject(path + " is a reserved path");
                 return;
             }
             sources.add(new LocalFile(path, stamp, Role.FILE, visited));

@@ -21,18 +21,18 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "sync",
         description = {
-            "Makes the files below a path equal to those of a directory, in one change. Copies only the files that differ.",
-            "More than 10,000 differences need several changes: data first, then logs and markers such as _SUCCESS, then deletes."
+            "Makes the files below a path equal to those of a local directory, in one atomic change. Copies only the files that differ.",
+            "More than 10,000 differences are applied in several changes: data files first, then logs and markers such as _SUCCESS, then deletes."
         })
 public final class SyncCommand extends ControlCommand {
-    @Parameters(index = "0", paramLabel = "SOURCE", description = "A directory. A '/' at its end changes nothing.")
+    @Parameters(index = "0", paramLabel = "SOURCE", description = "A local directory, with or without a trailing '/'.")
     private String source = "";
 
     @Parameters(
             index = "1",
             paramLabel = "PATH/",
-            description = "A directory in the cluster: with 'sync out sales/', out/a.csv becomes sales/a.csv. '.'"
-                    + " is the top.")
+            description =
+                    "A directory in the cluster; '.' is the top. 'sync out sales/' puts out/a.csv as sales/a.csv.")
     private String target = "";
 
     @Option(names = "--delete", description = "Deletes the registered files below PATH that the source does not have.")
@@ -45,13 +45,13 @@ public final class SyncCommand extends ControlCommand {
 
     @Option(
             names = {"-f", "--force"},
-            description = "Lets --delete delete everything if the source has no files. Includes --delete-emptied.")
+            description = "Lets --delete delete everything if the source has no files. Implies --delete-emptied.")
     private boolean isForced;
 
     @Option(
             names = "--delete-emptied",
-            description = "Lets --delete delete the files below a directory that the source has without files. "
-                    + "By default they stay, because it may be a volume that is not mounted.")
+            description =
+                    "Lets --delete delete the files below a directory that has no files in the source. By default they stay, because the directory may be an unmounted volume.")
     private boolean deletesEmptied;
 
     @Mixin
@@ -83,14 +83,14 @@ public final class SyncCommand extends ControlCommand {
         target = target.equals(".") || target.equals("./") ? "/" : target;
         if (!target.endsWith("/")) {
             throw ExitCode.USAGE.because("'" + Paths.printable(target)
-                    + "' is no directory in the cluster: end it with '/', as in 'sync out sales/'");
+                    + "' is not a directory in the cluster: end it with '/', as in 'sync out sales/'");
         }
         Rules rules = new Rules(
                 attributes.checked(), deletes, deletes && (isForced || deletesEmptied), commit.hasCopies(), false);
         try (TreeChange change = new TreeChange(this, options, source, target, rules)) {
             if (!change.compare(null)) {
                 throw ExitCode.USAGE.because(
-                        "The node's build is too old for 'sync'. Nothing was done: upgrade the node, or use 'put -r'");
+                        "The node's release is too old for 'sync'. Nothing was done: upgrade the node, or use 'put -r'");
             }
             long deleted = change.count(Action.DELETED, Action.UNSEEN);
             if (change.isSourceEmpty() && deleted > 0 && !isForced) {

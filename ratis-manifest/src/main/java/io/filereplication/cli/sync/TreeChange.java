@@ -217,7 +217,7 @@ final class TreeChange implements AutoCloseable {
         } catch (CommandFailure e) {
             // The exit code of this failure would say that nothing was changed.
             command.streams.notice(
-                    "The change was made, but the node no longer tells if another writer has changed other files");
+                    "The change was made, but the node did not report whether another writer has changed other files");
             return;
         }
         if (changed != null) {

@@ -15,20 +15,21 @@ final class TreeOptions {
     @Option(
             names = "--exclude",
             paramLabel = "PATTERN",
-            description = "Neither puts nor deletes what matches, as in rsync: '*.tmp' anywhere, '/build' only at the "
-                    + "top, 'cache/' only directories; can be repeated.")
+            description =
+                    "Neither puts nor deletes the files that match; can be repeated. As in rsync, '*.tmp' matches anywhere, '/build' only at the top, and 'cache/' only directories.")
     private List<String> excluded = new ArrayList<>();
 
     @Option(
             names = {"-L", "--follow-links"},
-            description = "Puts the files that links lead to. Without it, links are named and left out.")
+            description = "Follows symbolic links. By default, links are reported and skipped.")
     boolean followsLinks;
 
     @Option(
             names = "--cache",
             paramLabel = "DIRECTORY",
-            description = "Remembers the SHA-256 of each source there; default: ~/.cache/file-replication. With '" + OFF
-                    + "', every file is read.")
+            description =
+                    "The directory that caches the SHA-256 of each source file; default: ~/.cache/file-replication. With '"
+                            + OFF + "', every file is read.")
     private @Nullable String cache;
 
     boolean isAnyGiven() {

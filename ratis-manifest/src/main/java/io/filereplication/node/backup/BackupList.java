@@ -236,7 +236,7 @@ public final class BackupList implements AutoCloseable {
         long format = number(json, "format", FORMAT);
         if (format > FORMAT_WITH_PREFIX) {
             throw ExitCode.USAGE.because(
-                    "A newer build has written " + directory + ": use the command line of that build");
+                    "A newer release has written " + directory + ": use the command line of that release");
         }
         long files = field(json, "files").getAsLong();
         if (files < 0 || files > MAX_FILES) {
@@ -286,7 +286,7 @@ public final class BackupList implements AutoCloseable {
     private static Lsn lsn(String text) {
         int dot = text.indexOf('.');
         if (dot < 0) {
-            throw new IllegalArgumentException(text + " is no version");
+            throw new IllegalArgumentException(text + " is not a log position");
         }
         return new Lsn(Long.parseLong(text.substring(0, dot)), Integer.parseInt(text.substring(dot + 1)));
     }

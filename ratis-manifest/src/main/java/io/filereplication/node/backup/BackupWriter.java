@@ -105,7 +105,7 @@ public final class BackupWriter {
      */
     public BackupWriter(Source source, Path target, String prefix, String history) {
         if (Backups.time(target) == null || Backups.isOfPrefix(target) == prefix.isEmpty()) {
-            throw new IllegalArgumentException(target + " is no name for a backup of '" + prefix + "'");
+            throw new IllegalArgumentException(target + " is not a valid name for a backup of '" + prefix + "'");
         }
         this.source = source;
         this.backups = Objects.requireNonNull(target.getParent(), "the directory of all backups");
@@ -215,7 +215,7 @@ public final class BackupWriter {
             Trees.delete(older);
         }
         Path newest = interrupted.get(interrupted.size() - 1);
-        source.notice("Continues the interrupted backup " + newest);
+        source.notice("Continuing the interrupted backup " + newest);
         Files.move(newest, unfinished);
         Trees.walk(unfinished, this::keepOrDelete, this::deleteIfEmpty);
     }
@@ -392,7 +392,7 @@ public final class BackupWriter {
     private void notice(String sentence) throws IOException {
         notices++;
         if (notices <= MAX_NOTICES) {
-            source.notice(sentence + (notices == MAX_NOTICES ? ". Further damage is not named" : ""));
+            source.notice(sentence + (notices == MAX_NOTICES ? ". Further damaged files are not listed" : ""));
         }
     }
 }

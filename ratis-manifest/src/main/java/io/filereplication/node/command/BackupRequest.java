@@ -76,7 +76,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
                 .findFirst()
                 .orElse(null);
         if (beside != null && files.stream().anyMatch(file -> file.path().startsWith(prefix + "/"))) {
-            conversation.notice("The prefix '" + prefix + "' also takes " + beside.path() + ": write '" + prefix
+            conversation.notice("The prefix '" + prefix + "' also matches " + beside.path() + ": write '" + prefix
                     + "/' for the directory alone");
         }
     }
@@ -177,7 +177,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
     private void requireOwnHistory() throws CommandFailure, StorageException {
         if (group.surplus().files() > 0) {
             throw ExitCode.NOT_WELL.because(
-                    "This node has files of another history, so its files are no backup of the cluster: see 'status'");
+                    "This node has files of another history, so its files cannot serve as a backup of the cluster: see 'status'");
         }
     }
 

@@ -142,7 +142,7 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
             throws CommandFailure, IOException, StorageException, InterruptedException {
         FilePath path = FilePath.ofUtf8(copy.getFrom().toByteArray());
         FileEntry from = requirePresent(path, copy.getVersion())
-                .orElseThrow(() -> new IllegalArgumentException("The copy of " + path + " names no version"));
+                .orElseThrow(() -> new IllegalArgumentException("The copy of " + path + " names no log position"));
         FilePath to = FilePath.ofUtf8(copy.getTo().toByteArray());
         if (copy.getIsMove()) {
             change.move(from, to);
@@ -252,7 +252,7 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
             DeletedFile last = lastDeleted(path);
             if (present != null) {
                 throw ExitCode.REFUSED.because(
-                        path + " is registered with version " + present.lsn() + ". Nothing was done: "
+                        path + " is registered at log position " + present.lsn() + ". Nothing was done: "
                                 + (last == null ? "delete it first" : "add --replace") + ", or leave it out");
             }
             boolean isOnItsWay = last == null && group.members().here(path).held() != null;

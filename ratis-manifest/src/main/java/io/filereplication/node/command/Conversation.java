@@ -103,7 +103,7 @@ final class Conversation {
                 reply(ReplyProto.newBuilder().setDone(done).build());
             } catch (InvalidProtocolBufferException e) {
                 reply(ControlSocket.failure(
-                        ExitCode.FAILED, "The request is invalid: use the command line of the node's build", ""));
+                        ExitCode.FAILED, "The request is invalid: use the command line of the node's release", ""));
                 return;
             } catch (CommandFailure e) {
                 reply(ControlSocket.failure(e.code(), String.valueOf(e.getMessage()), Failures.trace(e)));

@@ -44,7 +44,7 @@ record Requests(ReplicatedGroup group, String groupName, Path storageRoot, Conve
     DoneProto execute(RequestProto request) throws CommandFailure, InterruptedException {
         if (hasUnknownField(request)) {
             throw ExitCode.USAGE.because(
-                    "The node does not know that command or one of its options: use the command line of its build");
+                    "The node does not know that command or one of its options: use the command line of its release");
         }
         try {
             return switch (request.getCommandCase()) {

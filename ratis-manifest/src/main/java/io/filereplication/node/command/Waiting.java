@@ -28,7 +28,7 @@ final class Waiting {
     private static final Duration SILENCE = Duration.ofSeconds(3);
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
     private static final String NOT_A_MEMBER =
-            "Waiting until a group adds this node, which is not a member: see 'status'";
+            "Waiting for a group to add this node, which is not a member: see 'status'";
 
     private final ReplicatedGroup group;
     private final Conversation conversation;

@@ -61,7 +61,7 @@ final class KnownSettings {
     /** Returns a hint for the unknown {@code key}: similar keys, or the likely mistake. */
     static String candidates(String key, String value) {
         if (PORTS.matcher(value).find()) {
-            return "a list of members goes on in the next line only after a backslash, or in another line that begins with "
+            return "to continue a list of members, end the line with a backslash, or add another line that begins with "
                     + NodeKeys.PEERS + " =";
         }
         if (key.startsWith(REPLICATION)) {

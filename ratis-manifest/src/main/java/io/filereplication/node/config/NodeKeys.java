@@ -19,59 +19,56 @@ public final class NodeKeys {
             "node.id",
             "ID",
             "",
-            "This node's id; default: the member in `node.peers` with the name of this machine. Its host is"
-                    + " compared first, and then its id. The variable `HOSTNAME` overrides the name.");
+            "This node's id. By default, it is the member in `node.peers` whose host, or else whose id, is the name of this machine. The variable `HOSTNAME` overrides the name.");
     public static final String PEERS = option(
             "node.peers",
-            "ID=HOST:RAFT_PORT:STREAM_PORT",
+            "ID=HOST:RAFT_PORT:DATA_PORT",
             "",
-            "The addresses of the members, this node included: repeat the option, or separate them with commas."
-                    + " Required. A new group begins with these members. The first start asks them, and waits up to 30 s for"
-                    + " those that do not answer, or with `node.join` until all have answered.");
+            "Required. The addresses of all members, including this node; repeat the option, or separate them with commas."
+                    + " A new group starts with these members. At its first start, a node waits up to 30 s for them to respond, or without a limit if `node.join` is set.");
     public static final String JOIN = option(
             "node.join",
             "true|false",
             "false",
-            "Joins the group if it exists already; a node that lists only itself waits for `member add`."
-                    + " Otherwise the listed members add it.");
+            "Joins the group if it already exists. The listed members then add this node. A node that lists only itself waits for `member add`.");
     public static final String ROLE = option(
             "node.role",
             "ROLE",
             "voter",
             "The role with which this node joins: `voter`, or `listener`, which has every file but no vote. A"
-                    + " [listener](operations.md#listeners) never begins a group. A member keeps its role until it is"
+                    + " [listener](operations.md#listeners) never bootstraps a group. A member keeps its role until it is"
                     + " removed.");
     public static final String LISTEN = option(
             "node.listen",
-            "HOST[:RAFT_PORT:STREAM_PORT]",
+            "HOST[:RAFT_PORT:DATA_PORT]",
             "",
             "The address to listen at, for example behind NAT or in a container; default: this node's address in"
                     + " `node.peers`.");
     public static final String GROUP =
-            option("node.group", "NAME", "files", "The group, a UUID or a name that becomes one.");
+            option("node.group", "NAME", "files", "The group's UUID, or a name from which the UUID is derived.");
     public static final String CLUSTER =
             option("node.cluster", "NAME", "", "Distinguishes clusters that share a secret.");
-    public static final String FILES = option("node.files", "DIR", "files", "The directory for the files.");
+    public static final String FILES =
+            option("node.files", "DIR", "files", "The storage root, which is the directory for the files.");
     public static final String READERS = setting(
             "node.files.readers",
             "USERS",
             "",
-            "The users who may read the files: `owner`, `group` or `everyone`. Not set: an existing directory"
-                    + " keeps its mode, and a new one is for the node's user only. The secret, deleted files and the Raft"
-                    + " log stay private.");
+            "The users who may read the files: `owner`, `group` or `everyone`. By default, an existing directory keeps its mode, and only"
+                    + " the node's user can read a new one. The secret, deleted files and the Raft log stay private.");
     public static final String RAFT = option("node.raft", "DIR", "raft", "The directory for the Raft log.");
     public static final String SECRETS = option(
             "node.secrets",
             "FILE",
             "secret",
-            "The cluster's secrets, or `environment` for the variable `FILEREPLICATION_SECRETS`.");
+            "The file with the cluster's secrets, or `environment` for the variable `FILEREPLICATION_SECRETS`.");
     public static final String SOCKET = option(
-            "node.socket", "FILE", ControlSocket.DEFAULT_NAME, "The control socket. Its name has at most 80 bytes.");
+            "node.socket", "FILE", ControlSocket.DEFAULT_NAME, "The control socket, with a name of up to 80 bytes.");
     public static final String HTTP = option(
             "node.http",
             "HOST:PORT",
             "127.0.0.1:8470",
-            "The address for health, readiness, metrics and a page for a browser, or `off`.");
+            "The address for health, readiness, metrics and the status page, or `off`.");
     public static final String S3 =
             option("node.s3", "HOST:PORT", "off", "The address for S3 clients. See the [S3 endpoint](s3.md).");
     public static final String S3_DOMAINS = setting(
@@ -81,7 +78,10 @@ public final class NodeKeys {
             "The host names of the S3 endpoint, separated by commas. `BUCKET.NAME` then [addresses a"
                     + " bucket](s3.md#host-names).");
     public static final String S3_KEYS = setting(
-            "node.s3.keys", "FILE", "s3-keys", "The keys of S3 clients. `secret generate --s3` writes this file.");
+            "node.s3.keys",
+            "FILE",
+            "s3-keys",
+            "The file with the keys of S3 clients. `secret generate --s3` writes this file.");
     public static final String S3_TLS_KEY =
             setting("node.s3.tls.key", "FILE", "", "The PEM file with the key for HTTPS at the S3 endpoint.");
     public static final String S3_TLS_CERTIFICATE =
@@ -92,8 +92,8 @@ public final class NodeKeys {
             "node.tls",
             "secret",
             "",
-            "`secret`: [mutual TLS](../SECURITY.md) on both ports, with keys that come from the secret. Not set:"
-                    + " the same beyond loopback, and no TLS on loopback.");
+            "`secret` enables [mutual TLS](../SECURITY.md) on both ports, with keys that are derived from the secret."
+                    + " By default, a node uses this TLS unless it listens only on loopback.");
     public static final String TLS_KEY = setting(
             "node.tls.key",
             "FILE",

@@ -318,7 +318,7 @@ public record NodeSettings(
             }
         }
         throw ExitCode.USAGE.because("The members do not include this node '" + plain + "': add --peer " + plain
-                + "=HOST:RAFT_PORT:STREAM_PORT");
+                + "=HOST:RAFT_PORT:DATA_PORT");
     }
 
     /** Returns the members of all lines. */
@@ -376,7 +376,7 @@ public record NodeSettings(
             listen(text, properties, NettyConfigKeys.DataStream.PORT_KEY, streamPort.toString());
         } else if (raftPort != null) {
             throw ExitCode.USAGE.because(
-                    NodeKeys.LISTEN + " is '" + text + "', with one port: write HOST, or HOST:RAFT_PORT:STREAM_PORT");
+                    NodeKeys.LISTEN + " is '" + text + "', with one port: write HOST, or HOST:RAFT_PORT:DATA_PORT");
         }
     }
 

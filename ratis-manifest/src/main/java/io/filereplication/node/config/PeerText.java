@@ -11,7 +11,7 @@ import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Parses a member as people type it: {@code ID=HOST:RAFT_PORT:STREAM_PORT}. A host with colons is in brackets.
+ * Parses a member as people type it: {@code ID=HOST:RAFT_PORT:DATA_PORT}. A host with colons is in brackets.
  *
  * <pre>
  *   n1=host1.example:6001:6002
@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * <p>A member has no role here, because releases 0.1.0 and 0.2.0 could not parse one.
  */
 public final class PeerText {
-    private static final String FORM = "write ID=HOST:RAFT_PORT:STREAM_PORT, such as n1=127.0.0.1:6001:6002";
+    private static final String FORM = "write ID=HOST:RAFT_PORT:DATA_PORT, such as n1=127.0.0.1:6001:6002";
     private static final String QUOTE = "[" + SettingText.QUOTES + "]";
     /**
      * Quotes around the entire member are stripped. Quotes around the id alone belong to the id, as in earlier builds.
@@ -65,7 +65,7 @@ public final class PeerText {
         String what = "The member '" + typed + "'";
         Address address = address(what, member.group(2));
         if (address.streamPort() == null) {
-            throw ExitCode.USAGE.because(what + " needs two ports, one for Raft and one for files: " + FORM);
+            throw ExitCode.USAGE.because(what + " needs two ports, a Raft port and a data port: " + FORM);
         }
         return RaftPeer.newBuilder()
                 .setId(id(member.group(1)).value())
@@ -97,7 +97,7 @@ public final class PeerText {
             @Nullable Integer raftPort,
             @Nullable Integer streamPort) {}
 
-    /** Parses {@code HOST:RAFT_PORT:STREAM_PORT} or {@code HOST}. {@code what} begins the message of a failure. */
+    /** Parses {@code HOST:RAFT_PORT:DATA_PORT} or {@code HOST}. {@code what} begins the message of a failure. */
     static Address address(String what, String text) throws CommandFailure {
         String typed = SettingText.plain(text);
         requireShort(typed);
@@ -105,7 +105,7 @@ public final class PeerText {
         if (!parts.matches()) {
             throw ExitCode.USAGE.because(
                     what
-                            + " has no valid address: write HOST:RAFT_PORT:STREAM_PORT, such as 127.0.0.1:6001:6002. An IPv6 address needs brackets: [::1]:6001:6002");
+                            + " has no valid address: write HOST:RAFT_PORT:DATA_PORT, such as 127.0.0.1:6001:6002. An IPv6 address needs brackets: [::1]:6001:6002");
         }
         String host = parts.group(1).strip();
         if (!isHost(host)) {
@@ -139,7 +139,7 @@ public final class PeerText {
     private static int fixed(String what, @Nullable Integer port) throws CommandFailure {
         if (port == null || port == 0) {
             throw ExitCode.USAGE.because(
-                    what + " has the port 0, which would be another one at each start, so no member could find it: "
+                    what + " has the port 0, which selects a different port at each start, so no member could find it: "
                             + "choose one from 1 to " + MAX_PORT);
         }
         return port;

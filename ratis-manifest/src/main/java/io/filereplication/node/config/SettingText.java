@@ -92,7 +92,7 @@ public final class SettingText {
         }
         if (isInUse(literal) || (key.endsWith(SOCKET) && isInOwnDirectory(literal, meant))) {
             warnings.accept(key + " is '" + text + "', and an earlier start has used " + literal
-                    + ", so the node goes on using it. To change this, stop the node, give " + literal
+                    + ", so the node keeps using it. To change this, stop the node, give " + literal
                     + " a plain name, and set this name");
             return literal;
         }

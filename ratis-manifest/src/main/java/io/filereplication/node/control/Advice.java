@@ -4,51 +4,51 @@ import io.filereplication.Problem;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 
-/** Adds the commands of {@code fr} to the library's problems, whose sentences name the way out in the terms of the API. */
+/** Words the library's problems for operators, with the commands of {@code fr} instead of the methods of the API. */
 public final class Advice {
     private Advice() {}
 
-    /** Returns the problem with the commands at the end of its sentence. */
+    /** Returns the problem with the commands in its sentence. */
     public static Problem added(Problem problem) {
-        return new Problem(problem.code(), problem.facts(), problem.sentence() + of(problem));
+        return new Problem(problem.code(), problem.facts(), withCommands(problem.sentence()) + of(problem));
     }
 
     /** Returns the message of the failure, with the commands if a problem is among its causes. */
     public static String message(Throwable failure) {
         for (Throwable cause : Reasons.causes(failure)) {
             if (cause instanceof ProblemException known) {
-                return Reasons.of(failure) + of(known.problem());
+                return withCommands(Reasons.of(failure)) + of(known.problem());
             }
         }
         return Reasons.of(failure);
     }
 
+    private static String withCommands(String sentence) {
+        return sentence.replace("(setJoining)", "(--join)")
+                .replace("(changeMembers().add)", "('member add')")
+                .replace("(changeMembers().remove)", "('member remove')")
+                .replace("(changeMembers)", "('member add' or 'member remove')")
+                .replace("(runCatchUp)", "('catch-up')")
+                .replace("acceptManifestAsync", "'verify --accept'");
+    }
+
+    /** Returns the advice for which the API has no single method. */
     private static String of(Problem problem) {
-        String remove = "'member remove " + problem.facts().getOrDefault("node", "ID") + "'";
-        String newId = "start this node with --join and without an id, and it replaces its old id by itself, or run "
-                + remove + " on a member";
-        String commands = switch (problem.code()) {
+        String newId = ". To replace the old id automatically, start this node with --join and without an id."
+                + " Otherwise run 'member remove " + problem.facts().getOrDefault("node", "ID") + "' on a member";
+        return switch (problem.code()) {
             case DISK_FULL ->
-                "'rm' deletes files, and 'trash empty' frees their space, unless old views or backups on this disk have them";
-            case DELETE_BLOCKED -> "'catch-up' starts a scan";
-            case HISTORY_MISMATCH -> "'verify --accept' accepts the manifest";
-            case ROOT_REPLACED -> "'verify --accept' accepts it";
+                ". Delete files with 'rm', and free their space with 'trash empty'. Old views or backups on this disk may still hold them";
             case FILES_DISPLACED ->
-                "'restore --list' on this node shows them, and 'restore --replace PATH' brings one back";
-            case SPLIT_BRAIN, LOGS_DIVERGED, NOT_A_MEMBER, NEVER_ADDED, REMOVED, MEMBER_TOO_OLD ->
-                "setJoining is the option --join, and 'member add' on a member adds a node";
-            case LISTENER_ALONE ->
-                "setJoining is the option --join, and 'member add --listener' on a member adds a listener";
-            case ROLE_DIFFERS ->
-                "node.role is the role of a node, " + remove
-                        + " removes it, --join lets it join, and 'member add --listener' adds a listener";
+                ". Run 'restore --list' on this node to see them, and 'restore --replace PATH' to bring one back";
+            case LISTENER_ALONE, ROLE_DIFFERS ->
+                ". To start a listener, use --role listener; to add one, use 'member add --listener'";
             case LOG_LOST -> newId;
-            case LOG_DAMAGED -> newId + "; 'member recover' recovers it";
-            case LOG_ROLLED_BACK, AWAITING_LEADER -> "'member recover' recovers a member after the loss of the quorum";
-            case RECOVERY_INTERRUPTED -> "repeat the command with --force";
-            case COPIES_MISSING -> "--wait allows more time, and --force forces the change";
+            case LOG_DAMAGED -> newId + ". To recover this node, use 'member recover'";
+            case LOG_ROLLED_BACK, AWAITING_LEADER -> ". If the quorum is lost, use 'member recover'";
+            case RECOVERY_INTERRUPTED -> ". To recover it again, repeat the command with --force";
+            case COPIES_MISSING -> ". Allow more time with --wait, or force the change with --force";
             default -> "";
         };
-        return commands.isEmpty() ? "" : ". With fr: " + commands;
     }
 }

@@ -9,7 +9,7 @@ public enum ExitCode {
     USAGE(2, "the command line or a setting is wrong; nothing was done"),
     NOT_FOUND(3, "a file is not registered, or cannot be restored; the rest of the command was done"),
     NOT_HERE(4, "the file is registered, but its bytes are not on this node"),
-    REFUSED(5, "the change was refused: it conflicts, or too few members can hold the files; nothing was done"),
+    REFUSED(5, "the change was rejected: it conflicts, or too few members can hold the files; nothing was done"),
     UNKNOWN(6, "the cluster or the node did not answer: the change may have been made, or may still happen"),
     NO_NODE(7, "no node answers at the control socket, or the node stopped; nothing was changed"),
     NOT_WELL(8, "a node has a problem or is not caught up, files stay damaged or missing, or a trash was not emptied"),

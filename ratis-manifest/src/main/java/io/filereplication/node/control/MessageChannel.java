@@ -57,7 +57,7 @@ public final class MessageChannel implements AutoCloseable {
             throw new IOException(
                     theirs == null
                             ? "it closed the connection"
-                            : "it has another version: use the command line of the node's build");
+                            : "it speaks another protocol version: use the command line of the node's release");
         }
     }
 

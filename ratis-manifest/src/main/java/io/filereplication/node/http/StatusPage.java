@@ -86,7 +86,7 @@ record StatusPage(
             case FILES_DISPLACED -> "The manifest has replaced files of the former history: 'status' names them";
             case DELETE_BLOCKED -> "Deleted files cannot be removed from this disk: 'status' names one";
             case WRITES_FAIL -> "Writes fail on this member: 'status' says why";
-            case UNKNOWN -> "A problem without a code, for example of another release: 'status' shows it";
+            case UNKNOWN -> "A problem without a code, for example from another release: 'status' shows it";
             default -> Advice.added(problem).sentence();
         };
     }
@@ -277,7 +277,7 @@ record StatusPage(
         kinds.put("in_flight", "being fetched or checked now");
         kinds.put("queue_depth", "waiting for their turn");
         kinds.put("unavailable", "on no member");
-        kinds.put("without_room", "without room on the disk");
+        kinds.put("without_room", "without space on the disk");
         kinds.put("blocked", "complete, but something on the disk is in the way");
         kinds.put("catch_up_deferred", "to be found by the next scan");
         String counts = kinds.entrySet().stream()

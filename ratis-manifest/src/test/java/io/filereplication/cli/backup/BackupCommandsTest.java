@@ -128,8 +128,8 @@ class BackupCommandsTest {
 
         Said restored = fr("restore", "--from", backup).succeeds();
 
-        assertThat(restored.err()).contains("Takes the backup " + backup + ": 3 files of 11 B below 'lost/'", " old");
-        assertThat(restored.out()).contains("1 file was registered like this already");
+        assertThat(restored.err()).contains("Using the backup " + backup + ": 3 files of 11 B below 'lost/'", " old");
+        assertThat(restored.out()).contains("1 file was already up to date");
         assertThat(get("lost/deleted") + get("lost/damaged")).isEqualTo("onetwo");
     }
 
@@ -244,7 +244,7 @@ class BackupCommandsTest {
             arguments.add("named/a");
         }
 
-        assertThat(fr(arguments.toArray()).succeeds().out()).contains("1 file was registered like this already");
+        assertThat(fr(arguments.toArray()).succeeds().out()).contains("1 file was already up to date");
     }
 
     @Test
@@ -325,7 +325,7 @@ class BackupCommandsTest {
         List.of("shop/a", "shop-archive/a").forEach(path -> put(path, "1"));
 
         assertThat(fr("backup", backups, "--prefix", "shop").succeeds().err())
-                .contains("'shop' also takes shop-archive/a");
+                .contains("'shop' also matches shop-archive/a");
 
         String backup = fr("backup", backups, "--list", "--json")
                 .json()

@@ -113,7 +113,7 @@ class OverlappingPartsTest {
                 assertThat(third.receive()).isNull();
             }
         }
-        assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files are done", "a conflict");
+        assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files were done", "a conflict");
     }
 
     @Test
@@ -123,7 +123,7 @@ class OverlappingPartsTest {
             first.send(DONE);
             reject(accept(1, 0), "no space");
         }
-        assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files are done", "no space");
+        assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files were done", "no space");
     }
 
     @Test
@@ -133,6 +133,6 @@ class OverlappingPartsTest {
             first.send(DONE);
             reject(accept(1, 0), "no space");
         }
-        assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files are done", "no space");
+        assertThatThrownBy(result::get).hasMessageContainingAll("1000 of 11000 files were done", "no space");
     }
 }

@@ -99,11 +99,11 @@ class GroupStatusTest {
 
         assertThat(group.lines(false))
                 .contains("n2 does not answer: refused [member_silent]")
-                .anyMatch(line -> line.matches("n1: Lost. With fr: .*'member remove n1'.* \\[log_lost]"));
+                .anyMatch(line -> line.matches("n1: Lost. To replace the old id .*'member remove n1'.* \\[log_lost]"));
         assertThat(group.lines(true).get(0))
                 .contains(
-                        "\"problems\":[\"Lost. With fr: ",
-                        "\"problem_details\":[{\"code\":\"log_lost\",\"facts\":{\"node\":\"n1\"},\"sentence\":\"Lost. With fr: ",
+                        "\"problems\":[\"Lost. To replace the old id ",
+                        "\"problem_details\":[{\"code\":\"log_lost\",\"facts\":{\"node\":\"n1\"},\"sentence\":\"Lost. To replace the old id ",
                         "\"runbook\":\"replace-a-node-that-lost-its-raft-directory\"",
                         "\"code\":\"member_silent\"");
     }

@@ -201,7 +201,8 @@ class SyncCommandTest {
 
         Said said = sync("--delete", "-L", "--exclude", "*.tmp", "--exclude", "cache/");
 
-        assertThat(said.succeeds().err()).contains("/link is a link to nothing", "5 registered files stay");
+        assertThat(said.succeeds().err())
+                .contains("/link is a link whose target is missing", "5 registered files stay");
         assertThat(registered()).containsExactly("a.tmp", "cache/x", "gone.tmp", "kept", "link", "linked/x");
     }
 

@@ -239,7 +239,7 @@ class NodeSettingsTest {
 
     @Test
     void aListThatGoesOnInTheNextLineIsExplained() {
-        rejected("only after a backslash", values("n3", "host3.example:6001:6002"));
+        rejected("end the line with a backslash", values("n3", "host3.example:6001:6002"));
     }
 
     @Test

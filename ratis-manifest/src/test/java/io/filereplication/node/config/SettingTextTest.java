@@ -77,7 +77,7 @@ class SettingTextTest {
         Files.createFile(used.resolve("file"));
 
         assertThat(path(KEY, text)).isEqualTo(used);
-        assertThat(warnings).singleElement().asString().contains(KEY, text, "goes on using it");
+        assertThat(warnings).singleElement().asString().contains(KEY, text, "keeps using it");
     }
 
     @Test

@@ -204,7 +204,7 @@ class HttpEndpointTest {
                 .put(FilePath.of("a/b"), Files.write(directory.resolve("source"), new byte[1_234]), Attributes.NONE);
 
         assertThat(get("/").body())
-                .startsWith("Writes go on; one more failure stops them\nn1@sales ")
+                .startsWith("Writable; tolerates no voter failure\nn1@sales ")
                 .contains(
                         "  leader, term ",
                         "\nfiles    1, 1,234 bytes\n",

@@ -110,13 +110,13 @@ class StatusPageTest {
     void aProblemLinksToTheSectionOfItsCodeAndNamesNoFile() {
         StatusPage page = page(
                 Set.of(),
-                withCode(N1, Code.HISTORY_MISMATCH, List.of("Any words"), List.of()),
+                withCode(N1, Code.HISTORY_MISMATCH, List.of("Any words (acceptManifestAsync)"), List.of()),
                 withCode(N2, Code.FILES_DISPLACED, List.of("Replaced: salaries.csv"), List.of()),
                 withCode(N3, Code.DELETE_BLOCKED, List.of("Not removed: salaries.csv"), List.of()));
 
         assertThat(page.html())
                 .contains(
-                        "n1: Any words. With fr: ",
+                        "n1: Any words (&#39;verify --accept&#39;)",
                         "/runbook#the-files-belong-to-another-history",
                         "/runbook#a-path-is-blocked");
         assertThat(page.html() + page.text()).doesNotContain("salaries");
@@ -213,11 +213,12 @@ class StatusPageTest {
     @Test
     void thePageSaysFirstIfWritesGoOnAndShowsTheAddressOfASilentMember() {
         assertThat(page(Set.of(), well(N1), well(N2), well(N3)).text())
-                .startsWith("Writes go on, also if 1 voter fails\n");
+                .startsWith("Writable; tolerates 1 voter failure\n");
         assertThat(page(Set.of(), well(N1), well(N2)).html())
                 .containsSubsequence(
-                        "Writes go on; one more failure stops them", "<h1>", "<b>n3</b> <small>n3.example:6001");
-        assertThat(page(Set.of(N3), well(N1), well(N2), well(N3)).text()).startsWith("Writes go on; one more failure");
+                        "Writable; tolerates no voter failure", "<h1>", "<b>n3</b> <small>n3.example:6001");
+        assertThat(page(Set.of(N3), well(N1), well(N2), well(N3)).text())
+                .startsWith("Writable; tolerates no voter failure");
         assertThat(page(Set.of(), well(N1)).text())
                 .startsWith("Writes have stopped on this node: it reaches 1 of 3 voters, and needs 2\n");
         assertThat(page(Set.of(), well(N2), well(N3)).text()).startsWith("Writes have stopped: there is no leader\n");
