@@ -30,7 +30,7 @@ final class ControlDirectory {
 
     /** Returns the open socket, or nothing after a warning. {@code owner} is the id by which the application knows the group. */
     static Optional<AutoCloseable> open(Path directory, ReplicatedGroup group, RaftGroupId owner) {
-        GroupContext context = group.parts().context();
+        GroupContext context = group.parts().context;
         Path socket = directory.toAbsolutePath().resolve("control.socket");
         AutoCloseable server;
         try {
@@ -65,7 +65,7 @@ final class ControlDirectory {
 
     private static Properties describe(Path directory, GroupContext context) throws IOException {
         GroupSettings settings = context.settings();
-        RaftProperties ofServer = context.node().properties();
+        RaftProperties ofServer = context.node().properties;
         Properties description = new Properties();
         description.setProperty("directory", directory.toRealPath().toString());
         description.setProperty("node.id", context.self().value());

@@ -100,7 +100,7 @@ public final class FileReplicationNode implements AutoCloseable {
     }
 
     private void afterStart() throws IOException {
-        replicated.parts().raft().beginJoining();
+        replicated.parts().raft.beginJoining();
         LOG.info(
                 "{}: replicates files; listens at {} for Raft and at {} for files",
                 this,
@@ -133,7 +133,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
-        Standing standing = replicated.parts().raft().participation().standing();
+        Standing standing = replicated.parts().raft.participation.standing();
         return Optional.ofNullable(standing.isRejected() ? standing.problem() : null)
                 .map(why -> new Refusal(why.sentence(), standing.is(Standing.Kind.ABSENT), why));
     }
@@ -166,7 +166,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** The metrics in Prometheus's text format 0.0.4. They are also in Ratis's registries. Never blocks. */
     public String prometheusMetrics() {
-        return PrometheusText.of(List.of(replicated.parts().status().metrics()));
+        return PrometheusText.of(List.of(replicated.parts().status.metrics));
     }
 
     /**

@@ -316,7 +316,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /** The resources that serving uses now, over all groups. */
     @Internal
     public ServeCapacity.Usage serveUsage() {
-        return shared.capacity().usage();
+        return shared.capacity.usage();
     }
 
     /**
@@ -328,12 +328,12 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * @throws IllegalArgumentException if a limit is not positive
      */
     public void limitIncoming(OptionalLong all, OptionalLong eachPeer) {
-        shared.incoming().limit(all, eachPeer);
+        shared.incoming.limit(all, eachPeer);
     }
 
     /** Like {@link #limitIncoming}, for the file bytes that this node sends. */
     public void limitOutgoing(OptionalLong all, OptionalLong eachPeer) {
-        shared.outgoing().limit(all, eachPeer);
+        shared.outgoing.limit(all, eachPeer);
     }
 
     /**
@@ -346,7 +346,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     NodeMetrics metrics() {
-        return shared.metrics();
+        return shared.metrics;
     }
 
     /**
@@ -357,7 +357,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     @Deprecated
     @Internal
     public BandwidthLimits<NodeId> incoming() {
-        return shared.incoming();
+        return shared.incoming;
     }
 
     /**
@@ -368,12 +368,12 @@ public final class FileReplicationPlugin implements AutoCloseable {
     @Deprecated
     @Internal
     public BandwidthLimits<NodeId> outgoing() {
-        return shared.outgoing();
+        return shared.outgoing;
     }
 
     /** The ids of the secrets that this node uses now, the primary first. A step of a rotation is complete on this node when the new ids appear here. */
     public List<String> secretIds() {
-        return shared.secrets().ids();
+        return shared.secrets.ids();
     }
 
     /** Stops serving and pulling, and closes the storage. Partly fetched files stay for the next start. Idempotent. */
@@ -589,9 +589,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     ReplicationSettings.read(self, ofServer, line -> LOG.info("{}: {}", self, line));
             SharedParts shared = new SharedParts(self, ofNode, clusterName, ofServer, installedIn, numbers);
             DataStreamServing serving = new DataStreamServing(
-                    RaftServerConfigKeys.DataStream.serverApiResolver(installedIn),
-                    shared.capacity(),
-                    shared.responders());
+                    RaftServerConfigKeys.DataStream.serverApiResolver(installedIn), shared.capacity, shared.responders);
             LocalServer server = new LocalServer();
             SnapshotShipping shipping =
                     shipsSnapshots ? new SnapshotShipping(shared, same, serving, server::onInitialized) : null;

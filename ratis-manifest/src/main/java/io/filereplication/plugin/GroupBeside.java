@@ -144,12 +144,12 @@ final class GroupBeside {
 
     /** Returns true if Ratis has stored a configuration of the group. */
     private boolean hasMembers(RaftGroupId group) {
-        return NodeChecks.raftDirectories(context.node().properties(), group).stream()
+        return NodeChecks.raftDirectories(context.node().properties, group).stream()
                 .anyMatch(directory -> Files.exists(directory.resolve(CONFIGURATION)));
     }
 
     private List<Path> joinedMarkers() {
-        return NodeChecks.raftDirectories(context.node().properties(), id).stream()
+        return NodeChecks.raftDirectories(context.node().properties, id).stream()
                 .map(directory -> directory.resolveSibling(directory.getFileName() + JOINED))
                 .toList();
     }
@@ -311,7 +311,7 @@ final class GroupBeside {
         if (!isCurrent(own, configuration)) {
             return new Decision.Wait("until that group has a leader, and this node is its member");
         }
-        AddressBook addresses = AddressBook.in(context.node().parameters());
+        AddressBook addresses = AddressBook.in(context.node().parameters);
         List<RaftPeer> members = new ArrayList<>();
         for (RaftPeer member : Members.of(configuration).all()) {
             // A configuration that is older than the plugin has no data stream addresses.
@@ -332,7 +332,7 @@ final class GroupBeside {
                 replies.put(member.getId(), request(member));
             }
         }
-        if (NodeChecks.raftDirectories(context.node().properties(), id).stream()
+        if (NodeChecks.raftDirectories(context.node().properties, id).stream()
                 .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
             replies.put(self, new Reply.Established(List.of()));
         }
@@ -461,8 +461,8 @@ final class GroupBeside {
     }
 
     private void add(RaftServer server, List<RaftPeer> members) throws IOException {
-        unhide(id, context.node().properties());
-        if (NodeChecks.raftDirectories(context.node().properties(), id).stream().noneMatch(Files::exists)) {
+        unhide(id, context.node().properties);
+        if (NodeChecks.raftDirectories(context.node().properties, id).stream().noneMatch(Files::exists)) {
             // Ratis chooses none of several storage directories. On one disk, neither log can be missing alone.
             File own = server.getDivision(ofApplication)
                     .getRaftStorage()

@@ -35,11 +35,11 @@ record GroupContext(
 
     static GroupContext of(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
         GroupId id = RaftIds.groupId(settings.group());
-        String name = node.self() + "-" + settings.group();
-        Executor events = node.applicationThreads().newExecutor(name + "-events", 1);
-        Executor continuations = node.applicationThreads().newExecutor(name + "-continuations", MAX_CONTINUATIONS);
-        Scheduler scheduler = closer.add(node.groupThreads().newScheduler(name + "-pull", workers));
-        NodeLog log = NodeLog.of(node.self(), id, scheduler);
+        String name = node.self + "-" + settings.group();
+        Executor events = node.applicationThreads.newExecutor(name + "-events", 1);
+        Executor continuations = node.applicationThreads.newExecutor(name + "-continuations", MAX_CONTINUATIONS);
+        Scheduler scheduler = closer.add(node.groupThreads.newScheduler(name + "-pull", workers));
+        NodeLog log = NodeLog.of(node.self, id, scheduler);
         return new GroupContext(
                 node, server, settings, closer, id, events, continuations, scheduler, log, new SecureRandom());
     }
@@ -51,7 +51,7 @@ record GroupContext(
 
     /** Creates a scheduler that runs at most {@code maxWorkers} tasks at a time, and is closed with the group. */
     Scheduler newScheduler(String purpose, int maxWorkers) {
-        return own(node.groupThreads().newScheduler(name() + "-" + purpose, maxWorkers));
+        return own(node.groupThreads.newScheduler(name() + "-" + purpose, maxWorkers));
     }
 
     /** Creates a log with its own rate limit. */
@@ -94,6 +94,6 @@ record GroupContext(
     }
 
     NodeId self() {
-        return node.self();
+        return node.self;
     }
 }

@@ -45,22 +45,25 @@ import org.slf4j.LoggerFactory;
 /** The layer of a group that transfers files: pulling, serving, the write quorum, and the application's {@link LocalFileReplication}. */
 final class GroupFiles {
     private static final Logger LOG = LoggerFactory.getLogger(GroupFiles.class);
+    final AuthenticatedFetcher fetcher;
+    final Puller puller;
+    final FileServer fileServer;
+    /** The scheduler whose tasks may wait for space in the writer's queue. */
+    final Scheduler clientScheduler;
+
+    final TrashRequests trash;
+    final LocalFileReplication replication;
+
     private final GroupRaft raft;
     private final PeerHealth health;
     private final String site;
     private final Chain chain;
-    private final AuthenticatedFetcher fetcher;
-    private final Puller puller;
     private final WriteQuorum quorum;
-    private final FileServer fileServer;
-    private final Scheduler clientScheduler;
-    private final TrashRequests trash;
-    private final LocalFileReplication replication;
 
     /** Opens the store, which the Raft layer needs too. {@code files} is not called before the group starts. */
     static LocalFiles openStore(GroupContext context, Manifest manifest, Supplier<GroupFiles> files)
             throws StorageException {
-        ReadAccess readers = context.node().parameters().get(ReadAccess.PARAMETER, ReadAccess.class);
+        ReadAccess readers = context.node().parameters.get(ReadAccess.PARAMETER, ReadAccess.class);
         LocalDisk disk = LocalDisk.open(
                 context.settings().storageRoot(),
                 readers == null ? ReadAccess.UMASK : readers,
@@ -78,8 +81,8 @@ final class GroupFiles {
             opened = Store.open(
                     disk,
                     host,
-                    context.node().settings().maxPuts(),
-                    context.node().settings().trash());
+                    context.node().settings.maxPuts(),
+                    context.node().settings.trash());
             context.scheduler().executeSoon(disk::admitReadersToAll);
             return context.own(opened);
         } finally {
@@ -94,15 +97,15 @@ final class GroupFiles {
         SharedParts node = context.node();
         GroupSettings settings = context.settings();
         NodeId self = context.self();
-        RaftMembership members = raft.members();
-        Credentials credentials = new Credentials(node.secrets(), node.clusterName(), context.id(), self);
+        RaftMembership members = raft.members;
+        Credentials credentials = new Credentials(node.secrets, node.clusterName, context.id(), self);
         health = new PeerHealth(context.scheduler());
-        FetchConfig fetching = node.settings().fetch();
+        FetchConfig fetching = node.settings.fetch();
         fetcher = context.own(new AuthenticatedFetcher(
                 credentials,
-                new DataStreamTransport(settings.group(), members, node.dataConnections()),
+                new DataStreamTransport(settings.group(), members, node.dataConnections),
                 fetching,
-                node.incoming(),
+                node.incoming,
                 health,
                 context.scheduler(),
                 context.random()));
@@ -111,7 +114,7 @@ final class GroupFiles {
         Routes usualRoutes = Routes.of(self, members, health, fetcher, context.scheduler());
         // A program's own resolver decides alone, so no relay comes before its peers.
         Routes routes = usual.equals(resolver) ? usualRoutes : null;
-        site = node.settings().site();
+        site = node.settings.site();
         chain = usualRoutes.chain();
         chain.arrange(Map.of(), any -> site.isEmpty()); // the others may still wait for this node in the order of sites
         puller = context.own(new Puller(
@@ -120,7 +123,7 @@ final class GroupFiles {
                 store,
                 new PullerPeers(fetcher, resolver, members, routes),
                 new PullerHost(
-                        raft.writer().opened(),
+                        raft.writer.opened(),
                         settings.events(),
                         context.events(),
                         context.scheduler(),
@@ -133,7 +136,7 @@ final class GroupFiles {
                 members,
                 puller::verifySoon,
                 puller::hold,
-                node.capacity(),
+                node.capacity,
                 context.random()));
         quorum = new WriteQuorum(
                 self,
@@ -147,7 +150,7 @@ final class GroupFiles {
                 context.newLog());
         if (raft.beside().isPresent()) {
             // The server gets such a group some time after the plugin's start.
-            quorum.awaitFirst(raft.writer().opened(), node.settings().writer().timeout());
+            quorum.awaitFirst(raft.writer.opened(), node.settings.writer().timeout());
         }
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         Forwarder forwarder = new Forwarder(
@@ -157,10 +160,10 @@ final class GroupFiles {
                 manifest,
                 store,
                 puller,
-                raft.writer(),
+                raft.writer,
                 quorum,
                 forwarder,
-                raft.health(),
+                raft.health,
                 settings.copies(),
                 clientScheduler,
                 context.continuations(),
@@ -172,7 +175,7 @@ final class GroupFiles {
                 context.newScheduler("trash", 1),
                 context.random());
         replication = context.own(new LocalFileReplication(
-                local, raft.barrier()::await, trash, context.newScheduler("batches", LocalNode.BATCH_WORKERS)));
+                local, raft.barrier::await, trash, context.newScheduler("batches", LocalNode.BATCH_WORKERS)));
     }
 
     /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */
@@ -185,38 +188,13 @@ final class GroupFiles {
 
     /** Never blocks. The future always completes, even if the log accepts nothing. */
     private CompletableFuture<?> endRound(long round) {
-        return raft.writer().endRound(round).response();
+        return raft.writer.endRound(round).response();
     }
 
     /** Call this once a second. See {@link WriteQuorum#check} and {@link PeerHealth#olderBuilds}. */
     void poll(Reachability voters) {
-        quorum.check(voters.withoutFiles()).ifPresent(raft.health()::putFailed);
+        quorum.check(voters.withoutFiles()).ifPresent(raft.health::putFailed);
         health.olderBuilds(voters.withoutReport());
         voters.arrange(chain, site);
-    }
-
-    AuthenticatedFetcher fetcher() {
-        return fetcher;
-    }
-
-    Puller puller() {
-        return puller;
-    }
-
-    FileServer fileServer() {
-        return fileServer;
-    }
-
-    /** The scheduler whose tasks may wait for space in the writer's queue. */
-    Scheduler clientScheduler() {
-        return clientScheduler;
-    }
-
-    LocalFileReplication replication() {
-        return replication;
-    }
-
-    TrashRequests trash() {
-        return trash;
     }
 }

@@ -60,12 +60,12 @@ final class GroupLeadership implements Succession.Raft {
         this.context = context;
         this.manifest = manifest;
         this.raft = raft;
-        transfers = context.node().applicationThreads().newExecutor(context.name() + "-transfer", 1);
+        transfers = context.node().applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
-                MemberTransport.of(context.self(), this::probedVoters, raft.client()::send),
+                MemberTransport.of(context.self(), this::probedVoters, raft.client::send),
                 this::connect,
-                () -> !isStopping && raft.health().isFit() && raft.termReport() != null);
+                () -> !isStopping && raft.health.isFit() && raft.termReport() != null);
         succession = new Succession(reachability, this, context.newLog());
     }
 
@@ -74,24 +74,22 @@ final class GroupLeadership implements Succession.Raft {
     }
 
     private List<RaftPeer> probedVoters() {
-        return !raft.members().voters().contains(context.self())
-                ? List.of()
-                : raft.members().peers(RaftPeerRole.FOLLOWER);
+        return !raft.members.voters().contains(context.self()) ? List.of() : raft.members.peers(RaftPeerRole.FOLLOWER);
     }
 
     private CompletableFuture<?> connect(NodeId voter) {
-        RaftPeer peer = raft.members().peer(voter);
+        RaftPeer peer = raft.members.peer(voter);
         if (peer == null) {
             return CompletableFuture.completedFuture(null);
         }
-        AddressBook addresses = AddressBook.in(context.node().parameters());
+        AddressBook addresses = AddressBook.in(context.node().parameters);
         // A missing address has an error of its own.
         return addresses
                 .resolve(peer)
                 .exceptionally(unknown -> "")
                 .thenCompose(address -> address.isEmpty()
                         ? CompletableFuture.<Void>completedFuture(null)
-                        : context.node().portProbes().connect(address))
+                        : context.node().portProbes.connect(address))
                 .whenComplete((connected, failure) -> {
                     if (failure != null) {
                         addresses.forget(peer);
@@ -136,14 +134,14 @@ final class GroupLeadership implements Succession.Raft {
             // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
             if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
                 BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.seconds() >= seconds;
-                context.node().staleConnections().test(division, RaftIds.peerId(peer), isStalled);
+                context.node().staleConnections.test(division, RaftIds.peerId(peer), isStalled);
             }
         });
     }
 
     /** Call this once a second. Never blocks. */
     void poll() {
-        raft.participation().abstainFromVotes(isLogStuck());
+        raft.participation.abstainFromVotes(isLogStuck());
         RaftServer.Division division = context.running();
         if (division != null) {
             watchConnections(division);
@@ -173,7 +171,7 @@ final class GroupLeadership implements Succession.Raft {
     }
 
     private boolean isLogStuck() {
-        return !isOfApplication() && raft.health().isLogStuck();
+        return !isOfApplication() && raft.health.isLogStuck();
     }
 
     @Override
@@ -186,9 +184,9 @@ final class GroupLeadership implements Succession.Raft {
 
     @Override
     public boolean hasHighestPriority(NodeId voter) {
-        RaftPeer peer = raft.members().peer(voter);
+        RaftPeer peer = raft.members.peer(voter);
         return peer != null
-                && raft.members().peers(RaftPeerRole.FOLLOWER).stream()
+                && raft.members.peers(RaftPeerRole.FOLLOWER).stream()
                         .allMatch(other -> other.getPriority() <= peer.getPriority());
     }
 

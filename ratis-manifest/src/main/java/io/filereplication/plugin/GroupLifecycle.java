@@ -49,7 +49,7 @@ final class GroupLifecycle {
     void start() {
         if (isStarted.compareAndSet(false, true)) {
             // A program that joins needs the whole id. Ratis's name of a group has only its end.
-            LOG.info("{}: the group's id is {}", status.metrics().member(), group.value());
+            LOG.info("{}: the group's id is {}", status.metrics.member(), group.value());
             raft.start();
         }
     }
@@ -62,17 +62,17 @@ final class GroupLifecycle {
         if (isMonitoring.compareAndSet(false, true)) {
             monitor.start();
         }
-        if (raft.participation().mayServe() && isServing.compareAndSet(false, true)) {
-            status.metrics().register();
+        if (raft.participation.mayServe() && isServing.compareAndSet(false, true)) {
+            status.metrics.register();
             startPuller();
             startUpgrade.run();
-            serving.add(group, files.fileServer());
+            serving.add(group, files.fileServer);
             if (isStopped) {
                 serving.remove(group);
             }
         }
-        if (raft.participation().mayWrite() && isWriting.compareAndSet(false, true)) {
-            raft.writer().start();
+        if (raft.participation.mayWrite() && isWriting.compareAndSet(false, true)) {
+            raft.writer.start();
         }
         if (raft.hasLostLog()) {
             serving.remove(group);
@@ -82,7 +82,7 @@ final class GroupLifecycle {
 
     private void startPuller() {
         try {
-            files.puller().start();
+            files.puller.start();
         } catch (IllegalStateException e) {
             if (!isStopped) { // otherwise another thread has closed the group, which is fine
                 throw e;
@@ -96,7 +96,7 @@ final class GroupLifecycle {
                 "A newer process of this node has taken over: stop this process. Two processes must not share a node id");
         status.addProblemSource(() -> Optional.of(replaced));
         stopServing();
-        files.puller().close();
+        files.puller.close();
     }
 
     /** Stops serving for good. Peers then get the same response as from a server without this group. */

@@ -41,7 +41,7 @@ record GroupMonitor(
 
     /** Call this once. Never blocks. */
     void start() {
-        files.puller().followsLog(raft.health().isFit());
+        files.puller.followsLog(raft.health.isFit());
         polling.executeSoon(this::pollDisks);
         if (following != null) {
             following.start();
@@ -53,8 +53,8 @@ record GroupMonitor(
     private void poll(Set<Problem> logged) {
         try {
             RaftServer.Division division = context.running();
-            raft.health().update(sample(division));
-            files.puller().followsLog(raft.health().isFit());
+            raft.health.update(sample(division));
+            files.puller.followsLog(raft.health.isFit());
             if (division != null) {
                 ListenerFix.apply(division, context.scheduler()::executeSoon);
                 AcceptLogFix.apply(division);
@@ -76,23 +76,23 @@ record GroupMonitor(
         Stream<CommitInfoProto> commits = division == null ? Stream.empty() : division.getCommitInfos().stream();
         return new NodeHealth.Sample(
                 division == null ? -1 : division.getRaftLog().getFlushIndex(),
-                raft.members().voters().stream()
+                raft.members.voters().stream()
                         .map(voter -> followers.getOrDefault(voter, -1L))
                         .toList(),
                 commits.mapToLong(CommitInfoProto::getCommitIndex).max().orElse(-1),
                 manifest.appliedIndex(),
-                files.puller().caughtUpIndex(),
-                files.puller().stats(),
-                files.puller().switching(),
+                files.puller.caughtUpIndex(),
+                files.puller.stats(),
+                files.puller.switching(),
                 store.isPutting(),
-                raft.ratis().silence());
+                raft.ratis.silence());
     }
 
     private List<Problem> problems() {
         return Stream.of(
-                        raft.report().exclusion().stream(),
-                        raft.report().problems().stream(),
-                        raft.health().diskProblem().map(RaftHealth.Problem::details).stream(),
+                        raft.report.exclusion().stream(),
+                        raft.report.problems().stream(),
+                        raft.health.diskProblem().map(RaftHealth.Problem::details).stream(),
                         disks.problem().stream(),
                         leadership.reachability().problems().stream())
                 .flatMap(problems -> problems)

@@ -43,23 +43,24 @@ import org.jspecify.annotations.Nullable;
 final class GroupParts implements AutoCloseable {
     private static final int JOURNAL_PAGE_FILES = 1_000;
 
+    final GroupContext context;
+    final Manifest manifest;
+    final GroupRaft raft;
+    final GroupLeadership leadership;
+    final GroupFiles files;
+    final GroupStatus status;
+    final DiskProbe disks;
+    final FormatUpgrade upgrade;
+    final GroupLifecycle lifecycle;
+
     private final Closer closer;
-    private final GroupContext context;
-    private final Manifest manifest;
     /** Null if the application's own state machine contains the manifest. */
     private final @Nullable ManifestStateMachine stateMachine;
 
-    private final GroupRaft raft;
-    private final GroupLeadership leadership;
-    private final GroupFiles files;
-    private final GroupStatus status;
-    private final DiskProbe disks;
     private final MemberRequests requests;
     /** Null unless this group gets the members of an application's group. */
     private final @Nullable Following following;
 
-    private final FormatUpgrade upgrade;
-    private final GroupLifecycle lifecycle;
     private boolean isClosed;
 
     /** The parts of the plugin that each group uses. */
@@ -84,7 +85,7 @@ final class GroupParts implements AutoCloseable {
             @Nullable RaftGroupId beside,
             Runnable onRemoved)
             throws StorageException {
-        Closer closer = new Closer(host.node().self() + "@" + settings.group());
+        Closer closer = new Closer(host.node().self + "@" + settings.group());
         try {
             return new GroupParts(closer, host, settings, enrollment, beside, onRemoved);
         } catch (Throwable e) {
@@ -104,14 +105,14 @@ final class GroupParts implements AutoCloseable {
         this.closer = closer;
         GroupId id = RaftIds.groupId(settings.group());
         PullLatencies latencies = new PullLatencies();
-        PullerConfig pull = host.node().settings().pull().of(id, settings.filter(), latencies);
+        PullerConfig pull = host.node().settings.pull().of(id, settings.filter(), latencies);
         int threads = pull.threads() + Store.SYNC_THREADS; // the fsyncs of a batch must not displace other work
         context = GroupContext.of(host.node(), host.server(), settings, closer, threads);
         Manifest own = settings.manifest();
         stateMachine = own == null ? new ManifestStateMachine(id, new Observer(onRemoved)) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();
         if (stateMachine != null) {
-            requireOwn(stateMachine, host.node().properties(), settings.group());
+            requireOwn(stateMachine, host.node().properties, settings.group());
             if (host.snapshots().shipping() != null) {
                 stateMachine.relyOnShipping();
             }
@@ -133,10 +134,10 @@ final class GroupParts implements AutoCloseable {
                         context,
                         beside,
                         host.followsMembers(),
-                        raft.members()::where,
+                        raft.members::where,
                         this::newRatisGroup,
                         leadership::transferTo);
-        disks = new DiskProbe(settings.storageRoot(), context::running, raft.health());
+        disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
         status = new GroupStatus(
                 context,
                 manifest,
@@ -152,21 +153,21 @@ final class GroupParts implements AutoCloseable {
         JoinHandler joinHandler = enrollment == null
                 ? null
                 : new JoinHandler(
-                        new JoinTarget(raft, files.fetcher(), this::changeMembers),
+                        new JoinTarget(raft, files.fetcher, this::changeMembers),
                         context.newScheduler("members", 1),
                         context.newLog());
         requests = new MemberRequests(
-                status.local(),
-                raft.participation()::describe,
+                status.local,
+                raft.participation::describe,
                 joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle,
                 raft::termReport,
-                files.trash()::handle,
+                files.trash::handle,
                 leadership.reachability()::report);
         upgrade = new FormatUpgrade(
                 manifest,
                 LogEntries.FORMAT,
-                raft.members()::members,
-                raft.writer(),
+                raft.members::members,
+                raft.writer,
                 settings.storageRoot().resolve(FilePath.RESERVED_SEGMENT).resolve("upgrade"),
                 InstantSource.system(),
                 context.newLog());
@@ -180,7 +181,7 @@ final class GroupParts implements AutoCloseable {
                 disks,
                 following,
                 context.newScheduler("monitor", 2));
-        Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler());
+        Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler);
         lifecycle = new GroupLifecycle(id, raft, files, status, monitor, startUpgrade, host.serving());
         subscribe(store);
     }
@@ -198,10 +199,10 @@ final class GroupParts implements AutoCloseable {
 
     /** Subscribes the parts to the events of the parts that were created before them. */
     private void subscribe(LocalFiles store) {
-        manifest.addListener(files.puller());
+        manifest.addListener(files.puller);
         manifest.beforeSnapshots(store::recordLosses);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
-        manifest.addListener(raft.participation());
+        manifest.addListener(raft.participation);
         if (stateMachine != null) {
             stateMachine.answerMembers(this::respond);
             stateMachine.shareWith(() -> Stream.iterate(
@@ -212,11 +213,11 @@ final class GroupParts implements AutoCloseable {
                     .map(published -> published.entry())
                     .iterator());
         }
-        var unused = raft.writer().replaced().thenRun(lifecycle::onReplaced);
+        var unused = raft.writer.replaced().thenRun(lifecycle::onReplaced);
         // An entry in the session tells the other members that this log has reached the session's start.
-        unused = raft.writer()
+        unused = raft.writer
                 .opened()
-                .thenComposeAsync(opened -> raft.writer().awaitCurrent(), files.clientScheduler()::executeSoon);
+                .thenComposeAsync(opened -> raft.writer.awaitCurrent(), files.clientScheduler::executeSoon);
     }
 
     /** Returns the response to a member's request, or nothing for another message. Never blocks. */
@@ -237,6 +238,16 @@ final class GroupParts implements AutoCloseable {
         return Optional.ofNullable(following);
     }
 
+    // The constructor's callbacks cannot read a final field that is assigned later.
+
+    private GroupFiles files() {
+        return files;
+    }
+
+    private GroupLifecycle lifecycle() {
+        return lifecycle;
+    }
+
     boolean hasStateMachine() {
         return stateMachine != null;
     }
@@ -249,42 +260,6 @@ final class GroupParts implements AutoCloseable {
                             + " is inside the application's own state machine: use that state machine");
         }
         return stateMachine;
-    }
-
-    GroupContext context() {
-        return context;
-    }
-
-    Manifest manifest() {
-        return manifest;
-    }
-
-    GroupRaft raft() {
-        return raft;
-    }
-
-    GroupLeadership leadership() {
-        return leadership;
-    }
-
-    GroupFiles files() {
-        return files;
-    }
-
-    GroupStatus status() {
-        return status;
-    }
-
-    DiskProbe disks() {
-        return disks;
-    }
-
-    FormatUpgrade upgrade() {
-        return upgrade;
-    }
-
-    GroupLifecycle lifecycle() {
-        return lifecycle;
     }
 
     /** Closes {@code part} with the group, before the other parts. If the group is closed already, closes the part now and returns false. */
@@ -311,7 +286,7 @@ final class GroupParts implements AutoCloseable {
 
     @Override
     public String toString() {
-        return status.metrics().member().toString();
+        return status.metrics.member().toString();
     }
 
     /** Passes events of the state machine to the parts. Called under Ratis's locks, so it must not block. */
@@ -324,7 +299,7 @@ final class GroupParts implements AutoCloseable {
 
         @Override
         public void logFailed(Throwable cause) {
-            raft.ratis().logFailed(cause);
+            raft.ratis.logFailed(cause);
         }
 
         @Override
@@ -334,7 +309,7 @@ final class GroupParts implements AutoCloseable {
 
         @Override
         public void configurationChanged(long index, Set<NodeId> members) {
-            files.puller().topologyChanged();
+            files.puller.topologyChanged();
         }
     }
 }

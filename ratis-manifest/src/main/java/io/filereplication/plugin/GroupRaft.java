@@ -45,21 +45,21 @@ final class GroupRaft {
     /** Each call of a server whose disk hangs, and each TLS probe of a member that hangs, blocks one worker. */
     private static final int CONNECTION_WORKERS = 64;
 
+    final RaftMembership members;
+    final Participation participation;
+    final GroupClient client;
+    final Writer writer;
+    final ReadBarrier barrier;
+    final MembershipReport report;
+    final RaftHealth ratis;
+    final NodeHealth health;
+
     private final GroupContext context;
     private final @Nullable Enrollment enrollment;
     private final @Nullable GroupBeside beside;
-    private final RaftMembership members;
-    private final Participation participation;
-    private final GroupClient client;
-    private final Writer writer;
     private final Manifest manifest;
-    private final ReadBarrier barrier;
     /** Null unless this node may request to be added. */
     private final @Nullable Joining joining;
-
-    private final MembershipReport report;
-    private final RaftHealth ratis;
-    private final NodeHealth health;
 
     /**
      * @param stateMachine null if the application's own state machine contains the manifest
@@ -87,7 +87,7 @@ final class GroupRaft {
         Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(
-                new GroupClient(self, settings.group(), peers, node.memberConnections(), connections::executeSoon));
+                new GroupClient(self, settings.group(), peers, node.memberConnections, connections::executeSoon));
         LogWitness witness = context.own(openWitness(context, store));
         participation = context.own(new Participation(
                 self,
@@ -113,7 +113,7 @@ final class GroupRaft {
                 manifest,
                 client.log(context::leader, context.server()::get),
                 scheduler,
-                node.settings().writer());
+                node.settings.writer());
         barrier = context.own(new ReadBarrier(
                 // An application's own state machine may change its state after it has advanced the manifest.
                 settings.manifest() == null ? this::termReport : () -> null,
@@ -132,7 +132,7 @@ final class GroupRaft {
     private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
         GroupSettings settings = context.settings();
         LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
-        for (Path directory : NodeChecks.raftDirectories(context.node().properties(), settings.group())) {
+        for (Path directory : NodeChecks.raftDirectories(context.node().properties, settings.group())) {
             try {
                 witness.restoreTerm(directory.resolve("current"));
             } catch (IOException e) {
@@ -234,39 +234,7 @@ final class GroupRaft {
         return participation.standing().is(Standing.Kind.LOST);
     }
 
-    RaftMembership members() {
-        return members;
-    }
-
-    Participation participation() {
-        return participation;
-    }
-
     LogIdentity histories() {
         return participation.peers();
-    }
-
-    GroupClient client() {
-        return client;
-    }
-
-    Writer writer() {
-        return writer;
-    }
-
-    ReadBarrier barrier() {
-        return barrier;
-    }
-
-    MembershipReport report() {
-        return report;
-    }
-
-    RaftHealth ratis() {
-        return ratis;
-    }
-
-    NodeHealth health() {
-        return health;
     }
 }

@@ -39,10 +39,13 @@ final class GroupStatus {
     /** Each member is polled at least every 10 s, so one lost reply does not count. */
     private static final Duration MAX_SILENCE = Duration.ofSeconds(25);
 
-    private final LocalStatus local;
-    private final Members members;
-    private final Members voters;
-    private final GroupMetrics metrics;
+    final LocalStatus local;
+    final Members members;
+    /** This node and the voters, so that a listener that hangs delays no result. */
+    final Members voters;
+
+    final GroupMetrics metrics;
+
     private final List<Supplier<Optional<Problem>>> problemSources = new CopyOnWriteArrayList<>();
 
     /** {@code stateMachine} is null if the application's own state machine contains the manifest. {@code difference} compares the members with the application's. */
@@ -61,13 +64,13 @@ final class GroupStatus {
         problemSources.addAll(List.of(difference, disks::problem));
         NodeId self = context.self();
         RaftGroupId group = context.settings().group();
-        Puller puller = files.puller();
+        Puller puller = files.puller;
         Supplier<Numbers> shipping = snapshots.numbers(group);
         local = new LocalStatus(
                 self,
                 context::opened,
-                raft.members()::where,
-                raft.ratis(),
+                raft.members::where,
+                raft.ratis,
                 manifest,
                 puller,
                 !context.settings().filter().equals(ReplicationFilter.ALL),
@@ -75,39 +78,39 @@ final class GroupStatus {
                 disks::space,
                 () -> Stream.of(
                                 snapshots.problems(group),
-                                raft.report().problems(),
+                                raft.report.problems(),
                                 reachability.problems(),
                                 addedProblems())
                         .flatMap(List::stream)
                         .toList(),
-                raft.health(),
+                raft.health,
                 context.scheduler(),
                 context.scheduler().nanoTime());
         Supplier<Reading> reading = () -> new Reading(
                 puller.stats(),
                 latencies.counts(),
-                files.fetcher().rejections(),
-                readiness(puller, raft.health()),
+                files.fetcher.rejections(),
+                readiness(puller, raft.health),
                 manifest.statistics(),
                 snapshotsOf(stateMachine),
                 shipping.get(),
-                files.fileServer().stats(),
-                raft.writer().numbers(),
+                files.fileServer.stats(),
+                raft.writer.numbers(),
                 context.server().isExposed(),
                 membersOf(context, raft, difference.get().isPresent()),
                 hostOf(local));
         metrics = context.own(
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
-        context.own(context.node().metrics().add(metrics));
+        context.own(context.node().metrics.add(metrics));
         Function<Supplier<Collection<RaftPeer>>, Members> collecting = peers ->
                 new Members(self, local::node, local::file, raft.histories().transport(peers), context.continuations());
-        members = collecting.apply(raft.members()::all);
-        voters = collecting.apply(() -> raft.members().peers(RaftPeerRole.FOLLOWER));
+        members = collecting.apply(raft.members::all);
+        voters = collecting.apply(() -> raft.members.peers(RaftPeerRole.FOLLOWER));
     }
 
     private static Reading.Members membersOf(GroupContext context, GroupRaft raft, boolean differ) {
         Map<NodeId, Boolean> responding = new HashMap<>();
-        for (NodeId member : raft.members().members()) {
+        for (NodeId member : raft.members.members()) {
             if (!member.equals(context.self())) {
                 responding.put(
                         member,
@@ -118,11 +121,11 @@ final class GroupStatus {
                                         .isPresent());
             }
         }
-        Set<NodeId> voters = raft.members().voters();
+        Set<NodeId> voters = raft.members.voters();
         RaftServer.Division division = context.division();
         boolean hasLeader = division != null
                 && division.getInfo().getLeaderId() != null
-                && raft.ratis().problem().isEmpty();
+                && raft.ratis.problem().isEmpty();
         return new Reading.Members(
                 hasLeader && context.isLeader(),
                 hasLeader,
@@ -131,7 +134,7 @@ final class GroupStatus {
                         .filter(voter -> responding.getOrDefault(voter, true))
                         .count(),
                 responding,
-                raft.health().writeProblem().isPresent(),
+                raft.health.writeProblem().isPresent(),
                 differ);
     }
 
@@ -172,22 +175,5 @@ final class GroupStatus {
                 ? new Reading.Snapshots(-1, -1, 0)
                 : new Reading.Snapshots(
                         machine.snapshotIndex(), machine.installedSnapshotIndex(), machine.snapshotFailures());
-    }
-
-    LocalStatus local() {
-        return local;
-    }
-
-    Members members() {
-        return members;
-    }
-
-    /** This node and the voters, so that a listener that hangs delays no result. */
-    Members voters() {
-        return voters;
-    }
-
-    GroupMetrics metrics() {
-        return metrics;
     }
 }

@@ -70,7 +70,7 @@ final class GroupTable {
         this.host = host;
         this.shared = host.node();
         this.server = host.server();
-        this.scheduler = shared.groupThreads().newScheduler(shared.self() + "-table", 1);
+        this.scheduler = shared.groupThreads.newScheduler(shared.self + "-table", 1);
     }
 
     /**
@@ -94,10 +94,10 @@ final class GroupTable {
         }
         try {
             add(settings.withGroup(id), null, settings.group());
-            GroupBeside.hideIfEmpty(id, shared.properties());
+            GroupBeside.hideIfEmpty(id, shared.properties);
         } catch (IOException e) {
             throw GroupRaft.unusable(
-                    NodeChecks.raftDirectories(shared.properties(), id).get(0), e);
+                    NodeChecks.raftDirectories(shared.properties, id).get(0), e);
         }
     }
 
@@ -110,7 +110,7 @@ final class GroupTable {
             throws StorageException {
         RaftGroupId id = settings.group();
         Path root = settings.storageRoot().toAbsolutePath().normalize();
-        for (Path raftDirectory : NodeChecks.raftDirectories(shared.properties())) {
+        for (Path raftDirectory : NodeChecks.raftDirectories(shared.properties)) {
             NodeChecks.apart(root, raftDirectory);
         }
         awaitClosed(id);
@@ -141,13 +141,13 @@ final class GroupTable {
             throw new IllegalStateException("The plugin is closed");
         }
         if (isStarted) {
-            opened.lifecycle().start();
+            opened.lifecycle.start();
         }
     }
 
     private void finishRecovery(GroupSettings settings) throws StorageException {
-        RaftPeer self = RaftPeer.newBuilder().setId(shared.self().value()).build();
-        for (Path raft : NodeChecks.raftDirectories(shared.properties())) {
+        RaftPeer self = RaftPeer.newBuilder().setId(shared.self.value()).build();
+        for (Path raft : NodeChecks.raftDirectories(shared.properties)) {
             try (Survivor survivor =
                     new Survivor(self, RaftIds.groupId(settings.group()), settings.storageRoot(), raft)) {
                 survivor.finishInterrupted();
@@ -159,13 +159,13 @@ final class GroupTable {
 
     /** Call this when Ratis has created the group's directory. */
     private void mark(RaftGroupId id) {
-        for (Path directory : NodeChecks.raftDirectories(shared.properties(), id)) {
+        for (Path directory : NodeChecks.raftDirectories(shared.properties, id)) {
             try {
                 if (Files.isDirectory(directory) && !Files.exists(directory.resolve(FILE_GROUP))) {
                     DurableFiles.LOCAL.create(directory.resolve(FILE_GROUP));
                 }
             } catch (IOException e) {
-                LOG.warn("{}: cannot create {}: {}", shared.self(), directory.resolve(FILE_GROUP), Reasons.of(e));
+                LOG.warn("{}: cannot create {}: {}", shared.self, directory.resolve(FILE_GROUP), Reasons.of(e));
             }
         }
     }
@@ -181,7 +181,7 @@ final class GroupTable {
         if (ofApplication.stream().map(GroupBeside::idOf).anyMatch(id::equals)) {
             return true;
         }
-        boolean isMarked = NodeChecks.raftDirectories(shared.properties(), id).stream()
+        boolean isMarked = NodeChecks.raftDirectories(shared.properties, id).stream()
                 .anyMatch(directory -> Files.exists(directory.resolve(FILE_GROUP)));
         RaftDirectory marked = isMarked ? stored(id) : null;
         return marked != null && marked.foreign().isEmpty();
@@ -189,7 +189,7 @@ final class GroupTable {
 
     /** The groups that have a Raft directory. */
     List<RaftGroupId> storedIds() {
-        return NodeChecks.raftDirectories(shared.properties()).stream()
+        return NodeChecks.raftDirectories(shared.properties).stream()
                 .flatMap(raft -> Stream.ofNullable(raft.toFile().listFiles(File::isDirectory)))
                 .flatMap(Stream::of)
                 .map(File::getName)
@@ -250,7 +250,7 @@ final class GroupTable {
     /** Decides about the group's Raft RPCs; null for another group. */
     synchronized @Nullable Participation participation(RaftGroupId id) {
         GroupParts group = find(id);
-        return group == null ? outliving.get(id) : group.raft().participation();
+        return group == null ? outliving.get(id) : group.raft.participation;
     }
 
     /**
@@ -285,10 +285,10 @@ final class GroupTable {
 
     /** Examines the group's Raft directory. Returns null if it has none. Ratis rejects a group that has several. */
     private @Nullable RaftDirectory stored(RaftGroupId id) {
-        for (Path directory : NodeChecks.raftDirectories(shared.properties(), id)) {
+        for (Path directory : NodeChecks.raftDirectories(shared.properties, id)) {
             if (Files.isDirectory(directory)) {
                 try {
-                    return RaftDirectory.examine(directory, shared.properties());
+                    return RaftDirectory.examine(directory, shared.properties);
                 } catch (IOException e) {
                     throw new UncheckedIOException(e);
                 }
@@ -318,7 +318,7 @@ final class GroupTable {
             }
             all = List.copyOf(open.values());
         }
-        all.forEach(group -> group.parts().lifecycle().start());
+        all.forEach(group -> group.parts().lifecycle.start());
         return true;
     }
 
@@ -340,8 +340,8 @@ final class GroupTable {
             done = new CompletableFuture<>();
             closing.put(id, done);
         }
-        group.lifecycle().stopServing();
-        Thread closer = new Thread(() -> close(id, group, done), shared.self() + "-" + id + "-close");
+        group.lifecycle.stopServing();
+        Thread closer = new Thread(() -> close(id, group, done), shared.self + "-" + id + "-close");
         closer.setDaemon(true);
         closer.start();
         return done;
@@ -365,7 +365,7 @@ final class GroupTable {
         synchronized (this) {
             all = List.copyOf(open.values());
         }
-        all.stream().map(group -> group.parts().leadership().resign()).toList().forEach(CompletableFuture::join);
+        all.stream().map(group -> group.parts().leadership.resign()).toList().forEach(CompletableFuture::join);
     }
 
     /** Closes all groups in parallel, and waits until the storage of each is closed. Idempotent. */
@@ -376,7 +376,7 @@ final class GroupTable {
         List<RaftGroupId> ids;
         synchronized (this) {
             closed = true;
-            open.forEach((id, group) -> outliving.put(id, group.parts().raft().participation()));
+            open.forEach((id, group) -> outliving.put(id, group.parts().raft.participation));
             outliving.values().forEach(Participation::stopPolling);
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());

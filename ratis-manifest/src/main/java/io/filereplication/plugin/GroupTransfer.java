@@ -94,7 +94,7 @@ abstract class GroupTransfer {
 
     /** Opens the parts; see {@link SnapshotParts.Opener}. {@code channelOf} is the group from which the id in the messages is derived. */
     SnapshotParts open(RaftServer server, Path directory, Path downloaded, GroupId channelOf) throws IOException {
-        NodeId self = node.self();
+        NodeId self = node.self;
         String name = self + "-" + group + "-snapshots";
         GroupId channel = channelOf.ofSnapshots();
         Closer closer = new Closer(name);
@@ -108,38 +108,33 @@ abstract class GroupTransfer {
                     server,
                     replicated == null
                             ? List.of()
-                            : List.copyOf(replicated.context().settings().addresses()));
+                            : List.copyOf(replicated.context.settings().addresses()));
             Histories histories = replicated == null
                     ? Histories.NONE
                     : new ManifestHistories(
                             self,
-                            replicated.manifest(),
+                            replicated.manifest,
                             closer.add(new GroupClient(
-                                    self,
-                                    group,
-                                    members::otherPeers,
-                                    node.memberConnections(),
-                                    scheduler::executeSoon)),
+                                    self, group, members::otherPeers, node.memberConnections, scheduler::executeSoon)),
                             isManifestEmbedded(replicated));
             LeaderCheck leader = new LeaderCheck(histories, scheduler);
             SecureRandom random = new SecureRandom();
-            Credentials credentials =
-                    new Credentials(node.secrets(), node.clusterName(), channelOf, self).ofSnapshots();
+            Credentials credentials = new Credentials(node.secrets, node.clusterName, channelOf, self).ofSnapshots();
             SnapshotStore store = closer.add(SnapshotStore.open(directory, scheduler, InstantSource.system(), log));
             RaftGroupId channelId = RaftGroupId.valueOf(channel.value());
-            FetchConfig fetching = node.settings().fetch();
+            FetchConfig fetching = node.settings.fetch();
             AuthenticatedFetcher fetcher = closer.add(new AuthenticatedFetcher(
                     credentials,
-                    new DataStreamTransport(channelId, members, node.dataConnections()),
+                    new DataStreamTransport(channelId, members, node.dataConnections),
                     fetching,
-                    node.incoming(),
+                    node.incoming,
                     new PeerHealth(scheduler),
                     scheduler,
                     random));
             Parts parts = new Parts(store, fetcher, fetcher, leader, downloaded, scheduler, log);
             SnapshotDownload receiving = newDownload(parts, members);
             FileServer sending = closer.add(FileServer.ofSnapshots(
-                    credentials, newSource(parts, histories, receiving), members, node.capacity(), random));
+                    credentials, newSource(parts, histories, receiving), members, node.capacity, random));
             serving.add(channel, sending);
             closer.add(() -> serving.remove(channel));
             closer.add(this::onPartsClosed);
@@ -149,7 +144,7 @@ abstract class GroupTransfer {
             if (replicated == null) {
                 SnapshotMetrics metrics = closer.add(
                         new SnapshotMetrics(RaftGroupMemberId.valueOf(server.getId(), group), this::numbers));
-                closer.add(node.metrics().add(metrics));
+                closer.add(node.metrics.add(metrics));
             }
             // Closed first, so that no task meets a closed store.
             closer.add(scheduler);

@@ -21,7 +21,7 @@ record JoinTarget(GroupRaft raft, AuthenticatedFetcher fetcher, Supplier<MemberC
         implements JoinHandler.Group {
     @Override
     public List<RaftPeer> members() {
-        return raft.members().all();
+        return raft.members.all();
     }
 
     @Override
@@ -31,7 +31,7 @@ record JoinTarget(GroupRaft raft, AuthenticatedFetcher fetcher, Supplier<MemberC
             throw new IOException(
                     id + " has the log of another history: move its Raft directory away, and start it again");
         }
-        raft.members().expect(outsider);
+        raft.members.expect(outsider);
         try {
             fetcher.prove(id);
         } catch (FetchException e) {

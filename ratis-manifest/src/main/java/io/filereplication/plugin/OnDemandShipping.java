@@ -42,7 +42,7 @@ final class OnDemandShipping {
 
     OnDemandShipping(SharedParts node, DataStreamServing serving) {
         this.node = node;
-        this.threads = new SharedThreads(node.self() + "-checkpoints");
+        this.threads = new SharedThreads(node.self + "-checkpoints");
         this.serving = serving;
     }
 
@@ -123,7 +123,7 @@ final class OnDemandShipping {
     List<ServerInterceptor> gates() {
         return List.of(
                 new InstalledCheckpointGate(this::group),
-                new SnapshotGate(this::shipped, SnapshotShipping.replyPause(node.properties())));
+                new SnapshotGate(this::shipped, SnapshotShipping.replyPause(node.properties)));
     }
 
     private final class Group extends GroupTransfer implements Closeable {
@@ -139,8 +139,8 @@ final class OnDemandShipping {
                 @Nullable GroupParts replicated) {
             super(node, threads, serving, group, replicated);
             this.checkpoints = checkpoints;
-            Scheduler installer = threads.newScheduler(node.self() + "-" + group + "-installation", 1);
-            NodeLog log = NodeLog.of(node.self(), RaftIds.groupId(group), installer);
+            Scheduler installer = threads.newScheduler(node.self + "-" + group + "-installation", 1);
+            NodeLog log = NodeLog.of(node.self, RaftIds.groupId(group), installer);
             this.onDemand =
                     new OnDemandGroup(own, checkpoints, server, group, storage, this::openParts, installer, log);
         }

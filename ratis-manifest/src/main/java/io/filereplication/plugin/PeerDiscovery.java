@@ -103,7 +103,7 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
                     GroupParts invited = groups.find(inverted(
                             ProtoUtils.toRaftGroupId(list.getRpcRequest().getRaftGroupId())));
                     if (invited != null) {
-                        invited.raft().beside().ifPresent(GroupBeside::onInvited);
+                        invited.raft.beside().ifPresent(GroupBeside::onInvited);
                     }
                 }
                 super.onMessage(request);

@@ -107,8 +107,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public Members members() {
-        return new Members(
-                raft.members().peers(RaftPeerRole.FOLLOWER), raft.members().peers(RaftPeerRole.LISTENER));
+        return new Members(raft.members.peers(RaftPeerRole.FOLLOWER), raft.members.peers(RaftPeerRole.LISTENER));
     }
 
     @Override
@@ -118,7 +117,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public boolean hasLeader() {
-        return status.members().here().leader() != null;
+        return status.members.here().leader() != null;
     }
 
     @Override
@@ -147,7 +146,7 @@ final class RatisGroup implements MemberChange.Group {
                     e);
         } catch (IOException e) {
             Optional<String> difference = TlsProbe.mayExplain(e)
-                    ? new TlsProbe(context.node().parameters(), System::nanoTime).difference(joining.getAddress())
+                    ? new TlsProbe(context.node().parameters, System::nanoTime).difference(joining.getAddress())
                     : Optional.empty();
             throw new IOException(silent + ": " + difference.orElseGet(() -> rootCause(e)), e);
         }
@@ -155,7 +154,7 @@ final class RatisGroup implements MemberChange.Group {
 
     /** Returns the named data stream address of {@code peer}, or else requests it. Blocks. */
     static String dataStreamAddress(SharedParts node, RaftPeer peer) throws IOException {
-        String named = AddressBook.in(node.parameters()).addressOf(peer);
+        String named = AddressBook.in(node.parameters).addressOf(peer);
         return named != null ? named : PeerDiscovery.requestAddress(node, peer);
     }
 
@@ -219,13 +218,13 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public long endRound() throws IOException, InterruptedException {
-        return files.replication().endRound();
+        return files.replication.endRound();
     }
 
     @Override
     public long writeEntry() throws IOException, InterruptedException {
         try {
-            raft.writer().awaitCurrent().get();
+            raft.writer.awaitCurrent().get();
         } catch (ExecutionException e) {
             throw new IOException("No log entry could be written: " + Reasons.of(e), e);
         }
@@ -235,7 +234,7 @@ final class RatisGroup implements MemberChange.Group {
     @Override
     public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
         Map<NodeId, Long> confirmed = confirmedToLeader();
-        NodeStatus own = status.members().here();
+        NodeStatus own = status.members.here();
         return objections(member -> whyNotFollowing(member, own, confirmed.getOrDefault(member.id(), -1L), index));
     }
 
@@ -284,7 +283,7 @@ final class RatisGroup implements MemberChange.Group {
     private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
         Map<NodeId, String> objections = new TreeMap<>();
         try {
-            status.voters().nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
+            status.voters.nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
                 if (raft.histories().isOther(member)) {
                     objections.put(member, "it belongs to another history of the group");
                 } else if (result instanceof MemberAnswer.Silent<NodeStatus> silent) {
@@ -302,7 +301,7 @@ final class RatisGroup implements MemberChange.Group {
     /** Leaves out the files that no member has, because no change can harm them. */
     @Override
     public List<FilePath> paths(long index, @Nullable FilePath after) {
-        Set<FileVersion> lost = new HashSet<>(files.puller().unavailable(Integer.MAX_VALUE));
+        Set<FileVersion> lost = new HashSet<>(files.puller.unavailable(Integer.MAX_VALUE));
         List<FileEntry> page = manifest.page(after, Exclusions.MAX_PATHS);
         while (!page.isEmpty()) {
             List<FilePath> paths = page.stream()
@@ -349,8 +348,8 @@ final class RatisGroup implements MemberChange.Group {
         } catch (IOException e) {
             // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
             // entry. In an idle group, a change of members would wait forever.
-            var unused = raft.writer().awaitCurrent();
-            NodeId leader = status.members().here().leader();
+            var unused = raft.writer.awaitCurrent();
+            NodeId leader = status.members.here().leader();
             if (e instanceof ReconfigurationInProgressException && leader != null) {
                 List<RaftPeerId> members =
                         present.all().stream().map(RaftPeer::getId).toList();
@@ -361,7 +360,7 @@ final class RatisGroup implements MemberChange.Group {
         if (present.equals(next)) {
             // A listener that lost its log is added again under its id. The leader notices the loss only at its next
             // entry.
-            var unused = raft.writer().awaitCurrent();
+            var unused = raft.writer.awaitCurrent();
         }
     }
 
@@ -370,7 +369,7 @@ final class RatisGroup implements MemberChange.Group {
      * another history would lead it away for good.
      */
     private RaftClient clientOfLeader(Members present) {
-        NodeId known = status.members().here().leader();
+        NodeId known = status.members.here().leader();
         RaftPeerId leader = present.voters().stream()
                 .filter(voter -> RaftIds.nodeId(voter).equals(known))
                 .map(RaftPeer::getId)
@@ -390,13 +389,13 @@ final class RatisGroup implements MemberChange.Group {
                 .setLeaderId(leader)
                 .setRaftGroup(RaftGroup.valueOf(group, servers))
                 .setProperties(properties(node))
-                .setParameters(node.parameters())
+                .setParameters(node.parameters)
                 .setRetryPolicy(RetryPolicies.noRetry())
                 .build();
     }
 
     private static RaftProperties properties(SharedParts node) {
-        RaftProperties properties = new RaftProperties(node.properties());
+        RaftProperties properties = new RaftProperties(node.properties);
         RaftClientConfigKeys.Rpc.setRequestTimeout(properties, REQUEST_TIMEOUT);
         return properties;
     }

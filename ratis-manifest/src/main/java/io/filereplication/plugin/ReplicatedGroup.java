@@ -61,7 +61,7 @@ public final class ReplicatedGroup {
 
     ReplicatedGroup(GroupParts parts, RaftGroupId owner) {
         this.owner = owner;
-        this.id = parts.context().settings().group();
+        this.id = parts.context.settings().group();
         this.parts = parts;
     }
 
@@ -71,18 +71,18 @@ public final class ReplicatedGroup {
 
     /** The group's files, as seen from this node. */
     public FileReplication files() {
-        return parts.files().replication();
+        return parts.files.replication;
     }
 
     /** The same object as {@link #files}, with the further methods that the commands need. */
     @Internal
     public LocalFileReplication localFiles() {
-        return parts.files().replication();
+        return parts.files.replication;
     }
 
     /** This node's manifest. {@link Manifest#addListener} reports its changes. */
     public Manifest manifest() {
-        return parts.manifest();
+        return parts.manifest;
     }
 
     /**
@@ -99,7 +99,7 @@ public final class ReplicatedGroup {
      * contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
-        parts.raft().ratis().logFailed(cause);
+        parts.raft.ratis.logFailed(cause);
     }
 
     /**
@@ -107,7 +107,7 @@ public final class ReplicatedGroup {
      * <b>A member without one gets that entry as one of yours.</b> One call on any member is enough. Never blocks.
      */
     public void forceFirstEntry() {
-        parts.raft().participation().forceFirstEntry();
+        parts.raft.participation.forceFirstEntry();
     }
 
     GroupParts parts() {
@@ -120,22 +120,22 @@ public final class ReplicatedGroup {
      * its disk hangs or fails. Newer files can be missing. Takes no lock. {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
      */
     public boolean fullyCaughtUp() {
-        return parts.files().puller().fullyCaughtUp();
+        return parts.files.puller.fullyCaughtUp();
     }
 
     /** Returns true once the manifest and the disk have been compared, and stays true. Files can still be missing. Takes no lock. */
     public boolean catchUpCompleted() {
-        return parts.files().puller().catchUpCompleted();
+        return parts.files.puller.catchUpCompleted();
     }
 
     /** The log index up to which this node has every wanted file of the manifest; -1 if that is not known. Takes no lock. */
     public long caughtUpIndex() {
-        return parts.files().puller().caughtUpIndex();
+        return parts.files.puller.caughtUpIndex();
     }
 
     /** Up to {@code limit} files that no member has, according to the replies of all members. */
     public List<FileVersion> unavailable(int limit) {
-        return parts.files().puller().unavailable(limit);
+        return parts.files.puller.unavailable(limit);
     }
 
     /**
@@ -143,7 +143,7 @@ public final class ReplicatedGroup {
      * after you have freed disk space. Never blocks.
      */
     public void runCatchUp() {
-        parts.files().puller().runCatchUp();
+        parts.files.puller.runCatchUp();
     }
 
     /**
@@ -151,32 +151,32 @@ public final class ReplicatedGroup {
      * removed. Never blocks.
      */
     public void pausePulling() {
-        parts.files().puller().pause();
+        parts.files.puller.pause();
     }
 
     /** Ends {@link #pausePulling}, also after {@link #drain}. Never blocks. */
     public void resumePulling() {
-        parts.files().puller().resume();
+        parts.files.puller.resume();
     }
 
     /** Tells peers that this node is busy until {@link #resumeServing} or a restart. Running transfers continue. Never blocks. */
     public void pauseServing() {
-        parts.files().fileServer().pause();
+        parts.files.fileServer.pause();
     }
 
     /** Ends {@link #pauseServing}, also after {@link #drain}. Never blocks. */
     public void resumeServing() {
-        parts.files().fileServer().resume();
+        parts.files.fileServer.resume();
     }
 
     /** The current numbers of pulling: missing files, running pulls, failures. */
     public PullerStats pullStats() {
-        return parts.files().puller().stats();
+        return parts.files.puller.stats();
     }
 
     /** The current numbers of this node's responses to its peers. */
     public ServeStats serveStats() {
-        return parts.files().fileServer().stats();
+        return parts.files.fileServer.stats();
     }
 
     /**
@@ -198,7 +198,7 @@ public final class ReplicatedGroup {
      */
     @Deprecated
     public Puller puller() {
-        return parts.files().puller();
+        return parts.files.puller;
     }
 
     /**
@@ -209,7 +209,7 @@ public final class ReplicatedGroup {
     @Deprecated
     @Internal
     public FileServer fileServer() {
-        return parts.files().fileServer();
+        return parts.files.fileServer;
     }
 
     /**
@@ -221,7 +221,7 @@ public final class ReplicatedGroup {
     @Deprecated
     @Internal
     public GroupMetrics metrics() {
-        return parts.status().metrics();
+        return parts.status.metrics;
     }
 
     /**
@@ -236,24 +236,24 @@ public final class ReplicatedGroup {
     public void addProblemSource(Problem.Code code, Supplier<Optional<String>> source) {
         Objects.requireNonNull(code, "code");
         Objects.requireNonNull(source, "source");
-        parts.status().addProblemSource(() -> source.get().map(code::problem));
+        parts.status.addProblemSource(() -> source.get().map(code::problem));
     }
 
     /** The status of this node and of the other members, each as reported by the member itself. */
     public Members members() {
-        return parts.status().members();
+        return parts.status.members;
     }
 
     /** Returns true if the member's log belongs to another history of this group, so that its log indexes mean nothing here. */
     public boolean hasOtherHistory(NodeId member) {
-        return parts.raft().histories().isOther(member);
+        return parts.raft.histories().isOther(member);
     }
 
     /**
      * How long ago the member last replied to a request of this process, to within ten seconds. Empty if it never did.
      */
     public Optional<Duration> sinceAnswer(NodeId member) {
-        return parts.raft().histories().sinceResponse(member);
+        return parts.raft.histories().sinceResponse(member);
     }
 
     /**
@@ -261,7 +261,7 @@ public final class ReplicatedGroup {
      * while this node does not serve the group.
      */
     public List<RaftPeer> peers(RaftPeerRole role) {
-        return parts.raft().members().peers(role);
+        return parts.raft.members.peers(role);
     }
 
     /** Begins a change that adds or removes a member and keeps every file safe. */
@@ -288,7 +288,7 @@ public final class ReplicatedGroup {
      * @throws IllegalStateException unless the files are beside a group of the application
      */
     public void allowBootstrap() {
-        parts.raft().beside().orElseThrow(this::notBeside).allowBootstrap();
+        parts.raft.beside().orElseThrow(this::notBeside).allowBootstrap();
     }
 
     private IllegalStateException notBeside() {
@@ -316,7 +316,7 @@ public final class ReplicatedGroup {
      * @throws IOException if a voter or a running listener does not understand the format, or the log does not accept the entry
      */
     public int enableNewestFormat() throws IOException, InterruptedException {
-        return parts.upgrade().enableNow(absentListeners());
+        return parts.upgrade.enableNow(absentListeners());
     }
 
     private Set<NodeId> absentListeners() {
@@ -344,10 +344,8 @@ public final class ReplicatedGroup {
      * everything that is committed now and has recorded the confirmation.
      */
     public CompletableFuture<Void> acceptManifestAsync() {
-        Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks()::acceptRoot, CompletionException::new);
-        return localFiles()
-                .acceptManifestAsync()
-                .thenRunAsync(acceptRoot, parts.context().continuations());
+        Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks::acceptRoot, CompletionException::new);
+        return localFiles().acceptManifestAsync().thenRunAsync(acceptRoot, parts.context.continuations());
     }
 
     /** See {@link LocalFileReplication#published}. */
@@ -370,8 +368,8 @@ public final class ReplicatedGroup {
 
     /** The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage root that has vanished. */
     public Optional<RaftHealth.Problem> raftProblem() {
-        GroupRaft raft = parts.raft();
-        return raft.ratis().problem().or(() -> raft.health().diskProblem().filter(RaftHealth.Problem::needsRestart));
+        GroupRaft raft = parts.raft;
+        return raft.ratis.problem().or(() -> raft.health.diskProblem().filter(RaftHealth.Problem::needsRestart));
     }
 
     /**
@@ -383,7 +381,7 @@ public final class ReplicatedGroup {
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        return localFiles().drain(parts.files().fileServer(), timeout);
+        return localFiles().drain(parts.files.fileServer, timeout);
     }
 
     /**

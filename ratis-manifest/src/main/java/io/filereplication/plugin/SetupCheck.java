@@ -191,7 +191,7 @@ final class SetupCheck {
         for (RaftGroupId own : fileGroups.withFilesBeside()) {
             GroupParts files = fileGroups.find(GroupBeside.idOf(own));
             if (files != null) {
-                files.raft().beside().ifPresent(beside -> beside.checkInitialPeers(server));
+                files.raft.beside().ifPresent(beside -> beside.checkInitialPeers(server));
             }
         }
         if (server.getDataStreamServerRpc().getInetSocketAddress() == null) {
@@ -406,13 +406,12 @@ final class SetupCheck {
         List<RaftPeerId> othersWithout = new ArrayList<>();
         for (RaftPeer configured : group.getPeers()) {
             RaftPeerId id = configured.getId();
-            RaftPeer member =
-                    files == null ? configured : files.raft().members().where(configured);
+            RaftPeer member = files == null ? configured : files.raft.members.where(configured);
             String address = addresses.addressOf(member);
             boolean isSelf = id.equals(server.getId());
             if (isSelf && files != null) {
                 checkService("Client", GrpcConfigKeys.Client.PORT_KEY, member.getClientAddress(), true, findings);
-                boolean needsAdmin = files.raft().beside().isPresent(); // otherwise only for a change of members
+                boolean needsAdmin = files.raft.beside().isPresent(); // otherwise only for a change of members
                 checkService("Admin", GrpcConfigKeys.Admin.PORT_KEY, member.getAdminAddress(), needsAdmin, findings);
             }
             if (address == null && NodeChecks.isOnGrpc(properties, parameters)) {

@@ -19,7 +19,6 @@ import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.Executor;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -36,26 +35,35 @@ final class SharedParts implements AutoCloseable {
     /** Each peer that drops packets occupies one worker. */
     private static final int PROBE_WORKERS = 64;
 
-    private final NodeId self;
-    private final String clusterName;
-    private final RaftProperties properties;
-    private final Parameters parameters;
-    private final ReplicationSettings settings;
+    final NodeId self;
+    /** Distinguishes clusters with the same secret; may be empty. */
+    final String clusterName;
+
+    final RaftProperties properties;
+    /** See {@link NodeChecks#forClients}. */
+    final Parameters parameters;
+
+    final ReplicationSettings settings;
+    final ClusterSecrets secrets;
+    final BandwidthLimits<NodeId> incoming;
+    final BandwidthLimits<NodeId> outgoing;
+    final ServeCapacity capacity;
+    /** Sends the responses to peers. Rejects a task if all threads are busy. */
+    final ThreadPoolExecutor responders;
+    /** The threads of all groups' schedulers. An idle group has none. */
+    final SharedThreads groupThreads;
+    /** The threads that run the application's code. Closing neither interrupts them nor waits for them. */
+    final WorkerPool applicationThreads;
+
+    final NodeMetrics metrics;
+    final PortProbes portProbes;
+    final StaleConnectionFix staleConnections;
+    final MemberConnections memberConnections;
+    final DataConnections dataConnections;
+
     private final ThreadScheduler scheduler;
     private final ThreadScheduler secretsThread;
-    private final ClusterSecrets secrets;
-    private final BandwidthLimits<NodeId> incoming;
-    private final BandwidthLimits<NodeId> outgoing;
-    private final ServeCapacity capacity;
-    private final ThreadPoolExecutor responders;
-    private final SharedThreads groupThreads;
-    private final WorkerPool applicationThreads;
-    private final NodeMetrics metrics;
     private final Scheduler probeThreads;
-    private final PortProbes portProbes;
-    private final StaleConnectionFix staleConnections;
-    private final MemberConnections memberConnections;
-    private final DataConnections dataConnections;
 
     /** Creates the parts. Throws {@link IllegalArgumentException} if a setting is invalid. */
     SharedParts(
@@ -131,85 +139,12 @@ final class SharedParts implements AutoCloseable {
         }
     }
 
-    MemberConnections memberConnections() {
-        return memberConnections;
-    }
-
-    DataConnections dataConnections() {
-        return dataConnections;
-    }
-
-    NodeId self() {
-        return self;
-    }
-
-    /** Distinguishes clusters with the same secret; may be empty. */
-    String clusterName() {
-        return clusterName;
-    }
-
-    RaftProperties properties() {
-        return properties;
-    }
-
-    /** See {@link NodeChecks#forClients}. */
-    Parameters parameters() {
-        return parameters;
-    }
-
-    ReplicationSettings settings() {
-        return settings;
-    }
-
-    ClusterSecrets secrets() {
-        return secrets;
-    }
-
-    BandwidthLimits<NodeId> incoming() {
-        return incoming;
-    }
-
-    BandwidthLimits<NodeId> outgoing() {
-        return outgoing;
-    }
-
-    ServeCapacity capacity() {
-        return capacity;
-    }
-
-    /** Sends the responses to peers. Rejects a task if all threads are busy. */
-    Executor responders() {
-        return responders;
-    }
-
-    /** The threads of all groups' schedulers. An idle group has none. */
-    SharedThreads groupThreads() {
-        return groupThreads;
-    }
-
-    /** The threads that run the application's code. Closing neither interrupts them nor waits for them. */
-    WorkerPool applicationThreads() {
-        return applicationThreads;
-    }
-
-    PortProbes portProbes() {
-        return portProbes;
-    }
-
     /** Requests the data stream address of {@code peer} on a worker. */
     CompletableFuture<String> requestAddress(RaftPeer peer) {
         return CompletableFuture.supplyAsync(
                 () -> JavaUtils.callAsUnchecked(
                         () -> PeerDiscovery.requestAddress(this, peer), CompletionException::new),
                 probeThreads::executeSoon);
-    }
-
-    StaleConnectionFix staleConnections() {
-        return staleConnections;
-    }
-
-    NodeMetrics metrics() {
-        return metrics;
     }
 
     @Override

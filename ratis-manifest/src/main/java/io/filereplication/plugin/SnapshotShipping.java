@@ -50,7 +50,7 @@ final class SnapshotShipping {
             SharedParts node, RaftProperties applications, DataStreamServing serving, Consumer<RaftServer> onServer) {
         this.node = node;
         this.applications = applications;
-        this.threads = new SharedThreads(node.self() + "-snapshots");
+        this.threads = new SharedThreads(node.self + "-snapshots");
         this.serving = serving;
         this.onServer = onServer;
     }
@@ -65,7 +65,7 @@ final class SnapshotShipping {
                     "{}: shipSnapshots() leaves the snapshots of {} to {}, because the application has set {} to false and"
                             + " implements notifyInstallSnapshotFromLeader. If the files of getLatestSnapshot() are the complete"
                             + " state, leave that setting out, and the plugin transfers them",
-                    node.self(),
+                    node.self,
                     id,
                     own.getClass().getName(),
                     RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY);
@@ -89,7 +89,7 @@ final class SnapshotShipping {
 
     /** The interceptor that replies to leaders. */
     SnapshotGate gate() {
-        return new SnapshotGate(this::shipped, replyPause(node.properties()));
+        return new SnapshotGate(this::shipped, replyPause(node.properties));
     }
 
     /** The delay of a reply to a leader that would repeat its request at once. The leader sends no heartbeat meanwhile. */
@@ -105,7 +105,7 @@ final class SnapshotShipping {
         Group(RaftGroupId group, StateMachine own, @Nullable GroupParts replicated) {
             super(node, threads, serving, group, replicated);
             this.machine = new ShippedStateMachine(
-                    own, group, this::openParts, RaftServerConfigKeys.Snapshot.autoTriggerThreshold(node.properties()));
+                    own, group, this::openParts, RaftServerConfigKeys.Snapshot.autoTriggerThreshold(node.properties));
         }
 
         private SnapshotParts openParts(RaftServer server, Path directory, Path downloaded) throws IOException {

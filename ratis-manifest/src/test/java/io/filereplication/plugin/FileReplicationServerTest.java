@@ -380,6 +380,6 @@ class FileReplicationServerTest {
     }
 
     private boolean leadsFiles(FileReplicationServer server) {
-        return server.group(id).parts().context().isLeader();
+        return server.group(id).parts().context.isLeader();
     }
 }

@@ -397,7 +397,7 @@ class FollowingClusterTest {
         Server leader = await().atMost(TIMEOUT)
                 .until(
                         () -> Stream.of(n1, n2)
-                                .filter(each -> each.group().parts().context().isLeader())
+                                .filter(each -> each.group().parts().context.isLeader())
                                 .findAny(),
                         Optional::isPresent)
                 .orElseThrow();

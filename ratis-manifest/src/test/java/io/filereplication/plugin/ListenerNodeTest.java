@@ -168,7 +168,7 @@ class ListenerNodeTest {
         leader.close();
         Files.deleteIfExists(directory.resolve("new-disk/files/.filereplication/log-position"));
         Participation restarted =
-                start(settings(listener(n2), "new-disk")).group().parts().raft().participation();
+                start(settings(listener(n2), "new-disk")).group().parts().raft.participation;
         await().atMost(LIMIT).until(() -> restarted.standing().is(Standing.Kind.RECOVERING));
     }
 }

@@ -134,7 +134,7 @@ class ServingThreadsTest {
             for (String id : List.of("second", "third")) {
                 Files.writeString(file, id + ":" + "ab".repeat(32));
                 await().atMost(30, TimeUnit.SECONDS)
-                        .until(() -> shared.secrets().ids().equals(List.of(id)));
+                        .until(() -> shared.secrets.ids().equals(List.of(id)));
             }
             assertThat(threadsOf(idle)).containsExactly("idle-secrets");
         }
@@ -221,7 +221,7 @@ class ServingThreadsTest {
                 () -> Set.of(CLIENT, OTHER_CLIENT, SERVER),
                 e -> true,
                 (requester, toHold) -> List.of(),
-                shared.capacity(),
+                shared.capacity,
                 new Random(1));
     }
 
@@ -256,7 +256,7 @@ class ServingThreadsTest {
     }
 
     private RaftServer server(SharedParts shared, FileServer fileServer) throws IOException {
-        DataStreamServing serving = new DataStreamServing(null, shared.capacity(), shared.responders());
+        DataStreamServing serving = new DataStreamServing(null, shared.capacity, shared.responders);
         serving.add(ServingNode.GROUP, fileServer);
         RaftProperties properties = new RaftProperties();
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);

@@ -311,7 +311,7 @@ class SplitBrainNodeTest {
                 .build();
         try (FileReplicationNode third = start(3, List.of(peers.get(0), peers.get(1), unreachable), LIMIT)) {
             await().atMost(LIMIT)
-                    .until(() -> third.group().parts().raft().participation().mayServe());
+                    .until(() -> third.group().parts().raft.participation.mayServe());
             put(first, "oldest");
         }
         assertThat(first.group().manifest().session(NodeId.of("n3"))).isNull();
