@@ -33,8 +33,10 @@ class ManifestGroupsIT extends ManifestClusterFixture {
                         directory,
                         size,
                         TestCluster.propertiesWithSnapshots(20),
-                        ManifestMember.kind(group ->
-                                new ManifestStateMachine(new Manifest(group, build.get()), StateMachineObserver.NONE)))
+                        ManifestMember.kind(group -> new ManifestStateMachine(
+                                new Manifest(group, build.get()),
+                                StateMachineObserver.NONE,
+                                SnapshotFiles.DiskSync.FSYNC)))
                 .start();
         cluster.leader();
     }

@@ -116,11 +116,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     /** Creates the state machine of {@code group}. {@code observer} gets the events that are not in the manifest. */
     public ManifestStateMachine(GroupId group, StateMachineObserver observer) {
-        this(new Manifest(group), observer);
-    }
-
-    ManifestStateMachine(Manifest manifest, StateMachineObserver observer) {
-        this(manifest, observer, SnapshotFiles.DiskSync.FSYNC);
+        this(new Manifest(group), observer, SnapshotFiles.DiskSync.FSYNC);
     }
 
     ManifestStateMachine(Manifest manifest, StateMachineObserver observer, SnapshotFiles.DiskSync disk) {

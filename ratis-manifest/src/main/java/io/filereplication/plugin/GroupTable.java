@@ -115,16 +115,15 @@ final class GroupTable {
         }
         awaitClosed(id);
         reserve(id, root);
-        GroupParts opened = null;
+        GroupParts opened;
         try {
             finishRecovery(settings);
             opened = GroupParts.open(host, settings, enrollment, beside, () -> {
                 var unused = closeLater(id);
             });
-        } finally {
-            if (opened == null) {
-                release(id);
-            }
+        } catch (Throwable e) {
+            release(id);
+            throw e;
         }
         if (opened.hasStateMachine()) {
             var unused = opened.stateMachine().getServer().thenRun(() -> mark(id));
