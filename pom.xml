@@ -457,9 +457,18 @@
             <sourcepath>${project.build.directory}/api/sources</sourcepath>
             <outputDirectory>${project.build.directory}/api</outputDirectory>
             <legacyMode>true</legacyMode>
+            <additionalDependencies>
+              <additionalDependency>
+                <groupId>${project.groupId}</groupId>
+                <artifactId>${project.artifactId}</artifactId>
+                <version>${project.version}</version>
+              </additionalDependency>
+            </additionalDependencies>
             <detectOfflineLinks>false</detectOfflineLinks>
             <notimestamp>true</notimestamp>
             <quiet>true</quiet>
+            <!-- JDK 25 writes these pages for hidden types too. -->
+            <use>false</use>
           </configuration>
         </plugin>
         <plugin>

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -20,6 +21,8 @@ final class ApiSources {
             Pattern.compile("(?m)^\\| `(io\\.filereplication[.a-z0-9]*)` \\| (.+) \\| `(.+)` \\|$");
     private static final Pattern INTERNAL_MEMBER = Pattern.compile("(?m)^( +@\\w+.*\n)* +@Internal\n");
     private static final Pattern INTERNAL_COMPONENT = Pattern.compile(",\n +@Internal [^,)\n]+ (\\w+)");
+    private static final Pattern NESTED_TYPE =
+            Pattern.compile("(?m)^    (?:\\w+ )*(?:class|enum|interface|record) (\\w+)");
 
     public static void main(String[] args) throws IOException {
         Path repository = Path.of(args[0]);
@@ -43,11 +46,15 @@ final class ApiSources {
         }
     }
 
-    /** The description comes from the table, because a package's own description is about its implementation. */
+    /**
+     * The description comes from the table, because a package's own description is about its implementation. The page of serialized
+     * forms is excluded, because it would name internal types.
+     */
     private static void copyPackage(MatchResult row, Path from, Path to) throws IOException {
         Files.createDirectories(to);
         Files.writeString(
-                to.resolve("package-info.java"), "/** " + row.group(2) + " */\npackage " + row.group(1) + ";\n");
+                to.resolve("package-info.java"),
+                "/** " + row.group(2) + "\n@serial exclude */\npackage " + row.group(1) + ";\n");
         for (String type : row.group(3).split("`, `")) {
             String[] names = type.split("\\.");
             String source = Files.readString(from.resolve(names[0] + ".java")).replace("\r\n", "\n");
@@ -67,19 +74,27 @@ final class ApiSources {
         return result;
     }
 
-    /** Javadoc cannot show a nested type without the outer one, so this leaves nothing else in the outer type. */
+    /** Javadoc cannot show a nested type without the outer one, so this reduces the outer type to a shell. */
     private static String onlyNested(String source, String outer, String nested) {
         Matcher record = Pattern.compile("(?ms)^    (public )?record " + nested + "\\(.*?(\\{\\}|^    \\})$")
                 .matcher(source);
         if (!record.find()) {
             throw new IllegalArgumentException(outer + " has no record " + nested + ", which docs/embedding.md lists");
         }
+        // Other sources import the other nested types.
+        String others = NESTED_TYPE
+                .matcher(source)
+                .results()
+                .filter(type -> !type.group(1).equals(nested))
+                .map(type -> "\n/** @hidden */\npublic interface " + type.group(1) + " {}")
+                .collect(Collectors.joining());
         boolean isInterface = source.contains("\npublic interface ");
         return source.substring(0, source.indexOf("/**"))
                 + "/** Only {@link " + outer + "." + nested + "} belongs to the API. */\n"
                 + (isInterface ? "public interface %s {\n" : "public final class %1$s {\nprivate %1$s() {}\n")
                         .formatted(outer)
                 + source.substring(source.lastIndexOf("/**", record.start()), record.end())
+                + others
                 + "\n}\n";
     }
 

@@ -21,8 +21,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link #isEntry}. The other
- * methods are internal, not for applications.
+ * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link #isEntry}.
  *
  * <p>Old and new builds write into the same log. So each entry has the lowest format that can carry its content:
  *

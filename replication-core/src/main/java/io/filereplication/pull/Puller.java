@@ -43,7 +43,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Replicates every registered file to this node and removes deleted files. The plugin has one puller for each group. A program with its own
- * transport creates one with {@link #open}.
+ * transport creates one with {@link #open open}.
  *
  * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged} may be called on the
  * apply thread and under Ratis's locks: they never block and do no I/O.
@@ -199,7 +199,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Starts the puller. The manifest of {@link #open} must be current by now, because the puller removes the files that the manifest lacks.
+     * Starts the puller. The manifest must be current by now, because the puller removes the files that the manifest lacks.
      * Idempotent; returns at once.
      *
      * @throws IllegalStateException after {@link #close()}
