@@ -22,9 +22,10 @@ import org.slf4j.LoggerFactory;
  * {@link RejectedExecutionException}, because so many tasks mean that a caller does not bound its work.
  */
 public final class ThreadScheduler implements Scheduler {
-    private static final int MAX_WAITING_TASKS = 65_536;
+    /** Maximum number of tasks that wait for a worker. */
+    public static final int MAX_WAITING_TASKS = 65_536;
     /** Maximum time that {@link #close()} waits for the threads. */
-    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
+    public static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Logger LOG = LoggerFactory.getLogger(ThreadScheduler.class);
 

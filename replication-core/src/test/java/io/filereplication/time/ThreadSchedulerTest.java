@@ -180,6 +180,23 @@ class ThreadSchedulerTest {
     }
 
     @Test
+    void rejectsATaskBeyondTheLimit() throws InterruptedException {
+        CountDownLatch bothRun = new CountDownLatch(2);
+        for (int i = 0; i < 2; i++) {
+            scheduler.execute(() -> {
+                bothRun.countDown();
+                awaitQuietly(new CountDownLatch(1)); // until the close
+            });
+        }
+        bothRun.await();
+        for (int i = 0; i < ThreadScheduler.MAX_WAITING_TASKS; i++) {
+            scheduler.execute(() -> {});
+        }
+
+        assertThat(scheduler.tryExecute(() -> {})).isFalse();
+    }
+
+    @Test
     void refusesToHaveNoWorker() {
         assertThatThrownBy(() -> new ThreadScheduler("none", 0)).hasMessageContaining("0");
     }
