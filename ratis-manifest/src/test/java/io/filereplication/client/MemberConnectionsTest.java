@@ -41,12 +41,15 @@ import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.grpc.Attributes;
 import org.apache.ratis.thirdparty.io.grpc.Context;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.ServerTransportFilter;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
@@ -70,6 +73,7 @@ class MemberConnectionsTest {
     private final CompletableFuture<Void> hasWaitingRequest = new CompletableFuture<>();
     private final CompletableFuture<Message> lateReply = new CompletableFuture<>();
     private final AtomicInteger streams = new AtomicInteger();
+    private final AtomicInteger acceptedConnections = new AtomicInteger();
     private volatile long nanos;
 
     @AfterEach
@@ -142,6 +146,31 @@ class MemberConnectionsTest {
     }
 
     @Test
+    void theFirstRequestReachesAServerThatHasRestartedSinceTheLastOne() throws Exception {
+        RaftServer first = startServer();
+        MemberConnections connections = connections(LONG_MILLIS);
+        send(connections, GROUP, "now").get();
+        first.close();
+        startServer();
+
+        assertThat(send(connections, GROUP, "now").get().isSuccess()).isTrue();
+    }
+
+    @Test
+    void aTimeoutKeepsAConnectionThatStillBringsReplies() throws Exception {
+        startServer();
+        MemberConnections connections = connections(200);
+        awaitReplyAt(0, connections);
+        awaitReplyAt(2, connections);
+
+        nanos = Duration.ofSeconds(4).toNanos();
+        assertThatThrownBy(send(connections, GROUP, "wait")::get).hasRootCauseInstanceOf(TimeoutIOException.class);
+
+        awaitReplyAt(4, connections);
+        assertThat(acceptedConnections).hasValue(1);
+    }
+
+    @Test
     void aServerWithoutGrpcIsReached() throws Exception {
         RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
         startServer();
@@ -194,6 +223,14 @@ class MemberConnectionsTest {
                 });
     }
 
+    /** On a busy machine, any request may time out. */
+    private void awaitReplyAt(int second, MemberConnections connections) {
+        nanos = Duration.ofSeconds(second).toNanos();
+        await().atMost(Duration.ofMillis(LONG_MILLIS))
+                .ignoreException(ExecutionException.class)
+                .until(() -> send(connections, GROUP, "now").get().isSuccess());
+    }
+
     private void timeOutAt(int second, MemberConnections connections) {
         nanos = Duration.ofSeconds(second).toNanos();
         assertThatThrownBy(send(connections, RaftGroupId.randomId(), "now")::get)
@@ -231,7 +268,7 @@ class MemberConnectionsTest {
                         .build());
     }
 
-    private void startServer() throws IOException {
+    private RaftServer startServer() throws IOException {
         RaftServerConfigKeys.setStorageDir(properties, List.of(directory.toFile()));
         GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
         GrpcConfigKeys.Server.setPort(properties, port);
@@ -241,6 +278,13 @@ class MemberConnectionsTest {
         GrpcConfigKeys.Server.setServicesCustomizer(parameters, new GrpcServices.Customizer() {
             @Override
             public NettyServerBuilder customize(NettyServerBuilder builder, EnumSet<GrpcServices.Type> types) {
+                builder.addTransportFilter(new ServerTransportFilter() {
+                    @Override
+                    public Attributes transportReady(Attributes connection) {
+                        acceptedConnections.incrementAndGet();
+                        return connection;
+                    }
+                });
                 return builder.intercept(new ServerInterceptor() {
                     @Override
                     public <Q, R> ServerCall.Listener<Q> interceptCall(
@@ -256,6 +300,7 @@ class MemberConnectionsTest {
                 .setGroup(RaftGroup.valueOf(GROUP, peer))
                 .setProperties(properties)
                 .setParameters(parameters)
+                .setOption(RaftStorage.StartupOption.RECOVER)
                 .setStateMachine(new BaseStateMachine() {
                     @Override
                     public CompletableFuture<Message> queryStale(Message request, long minIndex) {
@@ -268,5 +313,6 @@ class MemberConnectionsTest {
                 })
                 .build());
         server.start();
+        return server;
     }
 }
