@@ -21,6 +21,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
@@ -43,6 +44,7 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.SizeInBytes;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -205,7 +207,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
             autoTriggerThreshold = Snapshot.autoTriggerThreshold(properties);
         }
         // An application's properties stay as they are, so the defaults of this group apply where it has set nothing.
-        boolean isTransferred = isShipped || Log.Appender.installSnapshotEnabled(properties);
+        SizeInBytes message =
+                properties.getSizeInBytes(GrpcConfigKeys.MESSAGE_SIZE_MAX_KEY, GrpcConfigKeys.MESSAGE_SIZE_MAX_DEFAULT);
+        boolean fits = Log.Appender.snapshotChunkSizeMax(properties).getSize() < message.getSize();
+        boolean isTransferred = isShipped || (fits && Log.Appender.installSnapshotEnabled(properties));
         limitsLogBytes = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, isTransferred);
         keepsLogOfOlder = properties.get(Log.PURGE_PRESERVATION_LOG_NUM_KEY) == null;
         if (properties.get(Snapshot.RETENTION_FILE_NUM_KEY) == null) {
@@ -430,7 +435,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
             return RaftLog.INVALID_LOG_INDEX;
         }
         boolean isTriggered = applied.getIndex() - reportedIndex >= autoTriggerThreshold;
-        long limit = isTriggered || isPurging ? snapshots.olderIndex() : purgeLimitAfter(requested(applied));
+        long limit = purgeLimit(applied, isTriggered || isPurging);
         if (limit < reportedIndex || (limit == reportedIndex && isTriggered && !isPurging)) {
             return RaftLog.INVALID_LOG_INDEX;
         }
@@ -438,14 +443,19 @@ public final class ManifestStateMachine extends BaseStateMachine {
         return limit;
     }
 
-    /** Tells the operator the index {@code newest}. A short log stays, so that a member that is down during two restarts needs no snapshot. */
-    private long purgeLimitAfter(long newest) throws IOException {
+    /**
+     * Replies with the newest snapshot, also in an automatic call, because Ratis merges an operator's request with that call. After a request or
+     * a stop, a short log stays, so that a member that is down during two restarts needs no snapshot.
+     */
+    private long purgeLimit(TermIndex applied, boolean isAutomatic) throws IOException {
+        long newest = isAutomatic ? snapshots.newestIndex() : requested(applied);
         try {
             RaftServer.Division division = getServer().join().getDivision(getGroupId());
-            if (!keepsLogOfOlder || !SnapshotReplyFix.reply(division, newest)) {
-                return newest;
-            }
+            boolean hasReplied = keepsLogOfOlder && SnapshotReplyFix.reply(division, newest);
             long older = snapshots.olderIndex();
+            if (isAutomatic || !hasReplied) {
+                return isAutomatic ? older : newest;
+            }
             return older - division.getRaftLog().getStartIndex() >= Log.PURGE_GAP_DEFAULT
                     ? older
                     : RaftLog.INVALID_LOG_INDEX;

@@ -9,6 +9,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.File;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -30,7 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The log is purged by its size, and always reaches back to the older snapshot. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
@@ -94,10 +95,15 @@ class LongLogTest {
 
     /** A new member could never catch up with a purged log. */
     @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void withoutTheTransferOfRatisOnlyShippedSnapshotsAreTaken(boolean isShipped) throws Exception {
+    @CsvSource({
+        "raft.server.log.appender.install.snapshot.enabled, false, false",
+        "raft.server.log.appender.install.snapshot.enabled, false, true",
+        "raft.grpc.message.size.max, 16MB, false"
+    })
+    void withoutTheTransferOfRatisOnlyShippedSnapshotsAreTaken(String key, String value, boolean isShipped)
+            throws Exception {
         RaftProperties properties = member.properties();
-        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
+        properties.set(key, value);
         FileReplicationServer.Builder builder =
                 member.builder(RaftGroup.valueOf(id, member.peer())).setProperties(properties);
         if (isShipped) {
@@ -146,6 +152,30 @@ class LongLogTest {
         }
     }
 
+    /** Ratis's own trigger stays due until the next snapshot is written. Here, directories have taken the names of the next ones. */
+    @Test
+    void anOperatorGetsTheNewestSnapshotWhileAPurgeIsDue() throws Exception {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 4);
+        try (FileReplicationNode node = node(properties)) {
+            RaftServer.Division division = node.server().getDivision(id);
+            Path names = division.getRaftStorage()
+                    .getStorageDir()
+                    .getStateMachineDir()
+                    .toPath();
+            long term = division.getInfo().getCurrentTerm();
+            long applied = node.group().manifest().appliedIndex();
+            for (long index = applied + 6; index < applied + 30; index++) {
+                Files.createDirectories(names.resolve("snapshot." + term + "_" + index + ".writing/taken"));
+            }
+
+            append(node, 12);
+
+            await().atMost(TIMEOUT)
+                    .untilAsserted(() -> assertThat(snapshots(division)).endsWith(repliedIndex(node)));
+        }
+    }
+
     private FileReplicationNode node(RaftProperties properties) throws Exception {
         FileReplicationNode node = FileReplicationNode.newBuilder()
                 .setPeer(member.peer())
@@ -170,13 +200,17 @@ class LongLogTest {
     /** Returns the index in the reply, which must be that of a snapshot with all entries before the request. */
     private long requestSnapshot(FileReplicationNode node) throws IOException {
         long applied = node.group().manifest().appliedIndex();
-        long index = node.server()
-                .snapshotManagement(SnapshotManagementRequest.newCreate(
-                        ClientId.randomId(), member.peer().getId(), id, 0, TIMEOUT.toMillis()))
-                .getLogIndex();
+        long index = repliedIndex(node);
         assertThat(index).isGreaterThanOrEqualTo(applied);
         assertThat(snapshots(node.server().getDivision(id))).contains(index);
         return index;
+    }
+
+    private long repliedIndex(FileReplicationNode node) throws IOException {
+        return node.server()
+                .snapshotManagement(SnapshotManagementRequest.newCreate(
+                        ClientId.randomId(), member.peer().getId(), id, 0, TIMEOUT.toMillis()))
+                .getLogIndex();
     }
 
     private static void delete(FileReplication files, List<FilePath> paths) throws Exception {
