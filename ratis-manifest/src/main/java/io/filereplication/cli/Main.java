@@ -140,10 +140,7 @@ public final class Main {
     }
 
     private static void set(String name, String value) {
-        String property = "org.slf4j.simpleLogger." + name;
-        if (System.getProperty(property) == null) {
-            System.setProperty(property, value);
-        }
+        System.getProperties().putIfAbsent("org.slf4j.simpleLogger." + name, value);
     }
 
     /** Runs one command and returns its exit code. */

@@ -202,7 +202,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
             return CompletableFuture.completedFuture(Optional.empty());
         }
         responses.group = participation;
-        NodeId self = participation.peers().self();
+        NodeId self = participation.peers().self;
         NodeId from = RaftIds.nodeId(request.getRequestorId());
         String to = request.getReplyId().toStringUtf8();
         if (!to.equals(self.value())) {

@@ -54,11 +54,9 @@ final class LocalLog {
     /** Returns null until Ratis has opened the log and read {@code raft-meta}. */
     static @Nullable LocalLog of(NodeId self, RaftServer.@Nullable Division division, Manifest manifest) {
         // Ratis sets the first role after both.
-        return division == null || !hasRole(division) ? null : new LocalLog(self, division, manifest);
-    }
-
-    private static boolean hasRole(RaftServer.Division division) {
-        return division.getInfo().getCurrentRole() != null;
+        return division == null || division.getInfo().getCurrentRole() == null
+                ? null
+                : new LocalLog(self, division, manifest);
     }
 
     /** Returns true while neither an entry nor a snapshot is on the disk. */

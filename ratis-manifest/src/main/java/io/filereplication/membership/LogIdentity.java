@@ -49,7 +49,7 @@ public final class LogIdentity {
     /** Maximum number of senders outside the configuration whose addresses are remembered. */
     private static final int MAX_STRANGERS = 100;
 
-    private final NodeId self;
+    final NodeId self;
     private final OwnLog own;
     private final Supplier<Collection<RaftPeer>> members;
     private final MemberTransport client;
@@ -112,10 +112,6 @@ public final class LogIdentity {
         this.client = clients.apply(() -> peers().values());
         this.time = time;
         this.isOfApplication = isOfApplication;
-    }
-
-    NodeId self() {
-        return self;
     }
 
     /** Requests the description of every known peer's log. */

@@ -48,7 +48,7 @@ public final class NodeMetrics implements AutoCloseable {
 
     /** Includes a group without files until the result is closed. */
     public AutoCloseable add(SnapshotMetrics group) {
-        return add(withoutFiles, group.member(), group::sample);
+        return add(withoutFiles, group.member, group::sample);
     }
 
     private static AutoCloseable add(Map<RaftGroupMemberId, Source> groups, RaftGroupMemberId member, Source source) {

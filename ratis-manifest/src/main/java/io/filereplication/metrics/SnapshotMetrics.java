@@ -47,7 +47,7 @@ public final class SnapshotMetrics implements AutoCloseable {
                     "",
                     Numbers::installations));
 
-    private final RaftGroupMemberId member;
+    final RaftGroupMemberId member;
     private final Supplier<Numbers> numbers;
     private final MetricRegistryInfo info;
 
@@ -61,10 +61,6 @@ public final class SnapshotMetrics implements AutoCloseable {
         for (Definition each : DEFINITIONS) {
             registry.gauge(each.name(), () -> () -> each.value(numbers.get()));
         }
-    }
-
-    RaftGroupMemberId member() {
-        return member;
     }
 
     Sample sample() {

@@ -166,11 +166,6 @@ public record RunningNode(
                 .map(RaftHealth.Problem::sentence);
     }
 
-    /** The reason why this node stays out of its group even after a restart; empty if it takes part. */
-    public Optional<FileReplicationNode.Refusal> refusal() {
-        return node.refused();
-    }
-
     /** Closes everything in the reverse order of the start. Idempotent. */
     @Override
     public synchronized void close() {

@@ -63,7 +63,7 @@ final class ApplicationGroups implements StateMachine.Registry {
                 prepared.put(id, open(id));
             }
         }
-        table.scheduler().executeAfter(INTERVAL, this::stopRemoved);
+        table.scheduler.executeAfter(INTERVAL, this::stopRemoved);
         return this;
     }
 
@@ -114,8 +114,8 @@ final class ApplicationGroups implements StateMachine.Registry {
 
     /** Stops the files of each group that the server has removed. Repeats until the plugin is closed. */
     private synchronized void stopRemoved() {
-        table.scheduler().executeAfter(INTERVAL, this::stopRemoved);
-        RaftServer server = table.server().started();
+        table.scheduler.executeAfter(INTERVAL, this::stopRemoved);
+        RaftServer server = table.server.started();
         if (server != null) {
             Set<RaftGroupId> removed = new HashSet<>(withFiles);
             server.getGroupIds().forEach(removed::remove);
@@ -128,7 +128,7 @@ final class ApplicationGroups implements StateMachine.Registry {
             return;
         }
         RaftGroupId beside = GroupBeside.idOf(id);
-        RaftServer server = table.server().get();
+        RaftServer server = table.server.get();
         if (server != null) {
             // This call closes a running group before it returns. It fails if the file group has not begun yet.
             var unused = server.groupManagementAsync(GroupManagementRequest.newRemove(

@@ -65,7 +65,7 @@ public final class FileReplicationNode implements AutoCloseable {
         this.listening = listening;
         this.addresses = addresses;
         this.owned = owned;
-        this.plugin = owned.plugin();
+        this.plugin = owned.plugin;
         this.replicated = plugin.group(group);
     }
 
@@ -202,7 +202,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** The underlying Ratis server. */
     public RaftServer server() {
-        return owned.server();
+        return owned.server;
     }
 
     /**

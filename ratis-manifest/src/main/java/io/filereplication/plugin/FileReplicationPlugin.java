@@ -205,7 +205,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     + RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY
                     + " to false before the plugin is built");
         }
-        groups.server().onInitialized(server);
+        groups.server.onInitialized(server);
         return onDemand.open(server, group, storage, own, checkpoints, groups.find(group));
     }
 
@@ -222,7 +222,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /** The server initializes its state machines before it accepts requests of other members. */
     private StateMachine known(StateMachine machine) {
         if (machine instanceof BaseStateMachine initialized) {
-            var unused = initialized.getServer().thenAccept(groups.server()::onInitialized);
+            var unused = initialized.getServer().thenAccept(groups.server::onInitialized);
         }
         return machine;
     }
@@ -643,13 +643,13 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 OnDemandShipping onDemand,
                 InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
-            interceptors.add(new AppendEntriesFix(groups.server()::get));
+            interceptors.add(new AppendEntriesFix(groups.server::get));
             interceptors.add(new StaleMatchIndexFix(group -> {
                 Participation participation = groups.participation(group);
                 return participation != null && participation.standing().is(Standing.Kind.RECOVERING);
             }));
-            interceptors.add(new LeavingLeaderFix(groups.server()::get));
-            interceptors.add(new InstalledSnapshotFix(groups.server()::get, onDemand::shipped));
+            interceptors.add(new LeavingLeaderFix(groups.server::get));
+            interceptors.add(new InstalledSnapshotFix(groups.server::get, onDemand::shipped));
             if (shipping != null) {
                 interceptors.add(shipping.gate());
                 interceptors.addAll(onDemand.gates());

@@ -69,17 +69,17 @@ public final class FileReplicationServer implements AutoCloseable {
      * @throws IllegalArgumentException if the server has no such group
      */
     public ReplicatedGroup group(RaftGroupId id) {
-        return owned.plugin().group(id);
+        return owned.plugin.group(id);
     }
 
     /** The plugin, for metrics and bandwidth limits. This object starts and closes it. */
     public FileReplicationPlugin plugin() {
-        return owned.plugin();
+        return owned.plugin;
     }
 
     /** The Ratis server. This object starts and closes it. */
     public RaftServer server() {
-        return owned.server();
+        return owned.server;
     }
 
     /** Hands over each file group that this server leads, stops the replication, and closes the Ratis server. Idempotent. */

@@ -7,7 +7,10 @@ import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Scheduler;
 import java.security.SecureRandom;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.Executor;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
@@ -86,6 +89,18 @@ record GroupContext(
     RaftPeerId leader() {
         RaftServer.Division division = division();
         return division == null ? null : division.getInfo().getLeaderId();
+    }
+
+    /** Returns the commit index that each member has reported to the leader. The leader passes them on with its heartbeats. */
+    Map<NodeId, Long> commitIndexes() {
+        Map<NodeId, Long> indexes = new HashMap<>();
+        RaftServer.Division division = division();
+        if (division != null) {
+            for (CommitInfoProto info : division.getCommitInfos()) {
+                indexes.put(RaftIds.nodeId(info.getServer().getId()), info.getCommitIndex());
+            }
+        }
+        return indexes;
     }
 
     boolean isLeader() {

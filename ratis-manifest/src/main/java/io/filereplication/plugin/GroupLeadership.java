@@ -20,7 +20,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
-import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
 import org.apache.ratis.protocol.ClientId;
@@ -43,10 +42,10 @@ final class GroupLeadership implements Succession.Raft {
     /** The position of a member that Ratis does not hear. Below each log index. */
     private static final long SILENT = -2;
 
+    final Reachability reachability;
     private final GroupContext context;
     private final Manifest manifest;
     private final GroupRaft raft;
-    private final Reachability reachability;
     private final Succession succession;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
@@ -95,10 +94,6 @@ final class GroupLeadership implements Succession.Raft {
                         addresses.forget(peer);
                     }
                 });
-    }
-
-    Reachability reachability() {
-        return reachability;
     }
 
     /** Returns the last index that each follower has written, or {@link #SILENT}. Empty unless this node leads. */
@@ -192,14 +187,7 @@ final class GroupLeadership implements Succession.Raft {
 
     @Override
     public long commitIndex(NodeId voter) {
-        RaftServer.Division division = context.division();
-        return division == null
-                ? -1
-                : division.getCommitInfos().stream()
-                        .filter(info -> RaftIds.nodeId(info.getServer().getId()).equals(voter))
-                        .mapToLong(CommitInfoProto::getCommitIndex)
-                        .max()
-                        .orElse(-1);
+        return context.commitIndexes().getOrDefault(voter, -1L);
     }
 
     /** Uses a worker, because the call needs the server's lock, which a disk that hangs can hold for ever. */

@@ -60,7 +60,7 @@ record GroupMonitor(
                 AcceptLogFix.apply(division);
             }
             leadership.poll();
-            files.poll(leadership.reachability());
+            files.poll(leadership.reachability);
             List<Problem> problems = problems();
             logged.retainAll(problems);
             problems.stream()
@@ -94,7 +94,7 @@ record GroupMonitor(
                         raft.report.problems().stream(),
                         raft.health.diskProblem().map(RaftHealth.Problem::details).stream(),
                         disks.problem().stream(),
-                        leadership.reachability().problems().stream())
+                        leadership.reachability.problems().stream())
                 .flatMap(problems -> problems)
                 .toList();
     }

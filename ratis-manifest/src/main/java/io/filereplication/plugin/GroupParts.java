@@ -30,7 +30,6 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -53,11 +52,13 @@ final class GroupParts implements AutoCloseable {
     final FormatUpgrade upgrade;
     final GroupLifecycle lifecycle;
 
+    /** Responds to the requests of members. Never blocks. */
+    final MemberRequests requests;
+
     private final Closer closer;
     /** Null if the application's own state machine contains the manifest. */
     private final @Nullable ManifestStateMachine stateMachine;
 
-    private final MemberRequests requests;
     /** Null unless this group gets the members of an application's group. */
     private final @Nullable Following following;
 
@@ -144,7 +145,7 @@ final class GroupParts implements AutoCloseable {
                 stateMachine,
                 store,
                 raft,
-                leadership.reachability(),
+                leadership.reachability,
                 files,
                 disks,
                 latencies,
@@ -162,7 +163,7 @@ final class GroupParts implements AutoCloseable {
                 joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle,
                 raft::termReport,
                 files.trash::handle,
-                leadership.reachability()::report);
+                leadership.reachability::report);
         upgrade = new FormatUpgrade(
                 manifest,
                 LogEntries.FORMAT,
@@ -204,7 +205,7 @@ final class GroupParts implements AutoCloseable {
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
         manifest.addListener(raft.participation);
         if (stateMachine != null) {
-            stateMachine.answerMembers(this::respond);
+            stateMachine.answerMembers(requests::handle);
             stateMachine.shareWith(() -> Stream.iterate(
                             store.page(null, JOURNAL_PAGE_FILES),
                             page -> !page.isEmpty(),
@@ -218,11 +219,6 @@ final class GroupParts implements AutoCloseable {
         unused = raft.writer
                 .opened()
                 .thenComposeAsync(opened -> raft.writer.awaitCurrent(), files.clientScheduler::executeSoon);
-    }
-
-    /** Returns the response to a member's request, or nothing for another message. Never blocks. */
-    Optional<ByteString> respond(ByteString request) {
-        return requests.handle(request);
     }
 
     MemberChange changeMembers() {

@@ -31,7 +31,6 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /** The layer of a group that reports its state: this node's status, the status of the other members, and the metrics. */
@@ -122,10 +121,7 @@ final class GroupStatus {
             }
         }
         Set<NodeId> voters = raft.members.voters();
-        RaftServer.Division division = context.division();
-        boolean hasLeader = division != null
-                && division.getInfo().getLeaderId() != null
-                && raft.ratis.problem().isEmpty();
+        boolean hasLeader = context.leader() != null && raft.ratis.problem().isEmpty();
         return new Reading.Members(
                 hasLeader && context.isLeader(),
                 hasLeader,

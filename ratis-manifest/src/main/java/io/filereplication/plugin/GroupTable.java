@@ -47,10 +47,12 @@ final class GroupTable {
     /** Marks the Raft directory of a file group. The log cannot tell: a manifest inside another state machine has the same entries. */
     private static final String FILE_GROUP = "file-group";
 
+    /** The scheduler for work that concerns all groups. It has one worker, and is closed before the groups. */
+    final Scheduler scheduler;
+
+    final LocalServer server;
     private final SharedParts shared;
-    private final LocalServer server;
     private final GroupParts.Host host;
-    private final Scheduler scheduler;
 
     /** The reserved ids with their storage roots. */
     private final Map<RaftGroupId, Path> reserved = new HashMap<>();
@@ -197,11 +199,6 @@ final class GroupTable {
                 .toList();
     }
 
-    /** The scheduler for work that concerns all groups. It has one worker, and is closed before the groups. */
-    Scheduler scheduler() {
-        return scheduler;
-    }
-
     private void awaitClosed(RaftGroupId id) {
         CompletableFuture<Void> before;
         synchronized (this) {
@@ -294,10 +291,6 @@ final class GroupTable {
             }
         }
         return null;
-    }
-
-    LocalServer server() {
-        return server;
     }
 
     /**

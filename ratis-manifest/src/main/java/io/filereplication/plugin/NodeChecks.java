@@ -207,27 +207,27 @@ final class NodeChecks {
     static void peers(RaftGroup group) {
         group.getPeers().forEach(NodeChecks::peer);
         if (group.getPeers().size() > 1) {
-            group.getPeers().forEach(peer -> hasPort("data stream address", peer, peer.getDataStreamAddress()));
+            group.getPeers().forEach(peer -> hasPort("data stream address", peer.getId(), peer.getDataStreamAddress()));
         }
     }
 
     /** Checks that the peer has both addresses. A member without others may have any port for its data stream. */
     static void peer(RaftPeer peer) {
-        address("address", peer, peer.getAddress());
-        address("data stream address", peer, peer.getDataStreamAddress());
-        hasPort("address", peer, peer.getAddress());
+        address("address", peer.getId(), peer.getAddress());
+        address("data stream address", peer.getId(), peer.getDataStreamAddress());
+        hasPort("address", peer.getId(), peer.getAddress());
     }
 
-    private static void address(String what, RaftPeer peer, @Nullable String address) {
+    private static void address(String what, RaftPeerId peer, @Nullable String address) {
         if (address == null || address.isEmpty()) {
             throw new IllegalArgumentException(
-                    "Peer " + peer.getId() + " has no " + what + ": set it in its RaftPeer.Builder as host:port");
+                    "Peer " + peer + " has no " + what + ": set it in its RaftPeer.Builder as host:port");
         }
         try {
             NetUtils.createSocketAddr(address);
         } catch (IllegalArgumentException e) {
             throw new IllegalArgumentException(
-                    "The " + what + " '" + address + "' of peer " + peer.getId()
+                    "The " + what + " '" + address + "' of peer " + peer
                             + (address.contains("_")
                                     ? " has a host name with '_', which is not valid: give the host another name or alias, or use its IP address"
                                     : " is not host:port"),
@@ -235,9 +235,9 @@ final class NodeChecks {
         }
     }
 
-    private static void hasPort(String what, RaftPeer peer, String address) {
+    private static void hasPort(String what, RaftPeerId peer, String address) {
         if (NetUtils.createSocketAddr(address).getPort() == 0) {
-            throw new IllegalArgumentException("The " + what + " '" + address + "' of peer " + peer.getId()
+            throw new IllegalArgumentException("The " + what + " '" + address + "' of peer " + peer
                     + " has port 0, and no member can find a port that is chosen at the start: name a fixed port");
         }
     }
@@ -418,9 +418,8 @@ final class NodeChecks {
 
     /** Checks that other members can connect to the data stream {@code address} of a peer. */
     static void dataStreamAddress(RaftPeerId id, @Nullable String address) {
-        RaftPeer peer = RaftPeer.newBuilder().setId(id).build();
-        address("data stream address", peer, address);
-        hasPort("data stream address", peer, Objects.requireNonNull(address));
+        address("data stream address", id, address);
+        hasPort("data stream address", id, Objects.requireNonNull(address));
     }
 
     /**

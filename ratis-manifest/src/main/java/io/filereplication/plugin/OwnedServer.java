@@ -31,9 +31,9 @@ final class OwnedServer {
     private static final Logger LOG = LoggerFactory.getLogger(OwnedServer.class);
     private static final int SERVER_CLOSE_SECONDS = 30;
 
+    final FileReplicationPlugin plugin;
+    final RaftServer server;
     private final String name;
-    private final FileReplicationPlugin plugin;
-    private final RaftServer server;
     private boolean isStarted;
     private boolean isClosed;
 
@@ -89,14 +89,6 @@ final class OwnedServer {
                 return own != null ? own : given.get(key, type);
             }
         };
-    }
-
-    FileReplicationPlugin plugin() {
-        return plugin;
-    }
-
-    RaftServer server() {
-        return server;
     }
 
     /** Starts the server and the plugin between the two steps, unless they run already. Closes both if anything fails. */

@@ -112,7 +112,7 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
     }
 
     private GroupInfoReplyProto withAddress(GroupInfoReplyProto info) {
-        RaftServer server = groups.server().get();
+        RaftServer server = groups.server.get();
         if (server == null || !info.getRole().hasSelf()) {
             return info;
         }

@@ -52,7 +52,6 @@ import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.retry.RetryPolicies;
-import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.util.NetUtils;
@@ -233,21 +232,9 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
-        Map<NodeId, Long> confirmed = confirmedToLeader();
+        Map<NodeId, Long> confirmed = context.commitIndexes();
         NodeStatus own = status.members.here();
         return objections(member -> whyNotFollowing(member, own, confirmed.getOrDefault(member.id(), -1L), index));
-    }
-
-    /** Returns the commit index that each member has reported to the leader. The leader passes them on with its heartbeats. */
-    private Map<NodeId, Long> confirmedToLeader() {
-        Map<NodeId, Long> confirmed = new TreeMap<>();
-        RaftServer.Division division = context.division();
-        if (division != null) {
-            division.getCommitInfos()
-                    .forEach(info ->
-                            confirmed.put(RaftIds.nodeId(info.getServer().getId()), info.getCommitIndex()));
-        }
-        return confirmed;
     }
 
     /**

@@ -91,7 +91,7 @@ public final class ReplicatedGroup {
      * query of the application itself. Never blocks.
      */
     public Optional<ByteString> answer(ByteString request) {
-        return parts.respond(request);
+        return parts.requests.handle(request);
     }
 
     /**

@@ -232,8 +232,7 @@ final class SetupCheck {
 
     /** Creates or deletes the marker of a rejected start. Does nothing unless the server has created the group's directory. */
     private void setRejected(RaftGroupId group, boolean isRejected) {
-        for (Path raft : NodeChecks.raftDirectories(properties)) {
-            Path directory = raft.resolve(group.getUuid().toString());
+        for (Path directory : NodeChecks.raftDirectories(properties, group)) {
             Path marker = directory.resolve(REJECTED);
             try {
                 if (!isRejected) {

@@ -160,7 +160,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         Payload payload = new Payload(request, operation, verified);
         requireCapacity();
         boolean isInMemory =
-                !operation.storesBody() || (Conditions.areInWrite(request) && reservePut(payload.declaredBytes()));
+                !operation.storesBody() || (Conditions.areInWrite(request) && reservePut(payload.declaredBytes));
         return new Admitted(request, key, payload, isInMemory);
     }
 
@@ -174,7 +174,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         }
         try {
             Admitted call = admit(verified);
-            long bytes = call.payload().declaredBytes();
+            long bytes = call.payload().declaredBytes;
             // Half of the memory stays for conditional puts.
             boolean isUnpolled = operation == Operation.PUT_OBJECT
                     && bytes <= (shared.puts().isHalfFree() ? MAX_UNPOLLED_BYTES : Body.SMALL_DOCUMENT_BYTES)
@@ -271,9 +271,9 @@ final class Exchange implements Operations.Caller, Documents.Holder {
         S3Exception error = S3Exception.of(thrown);
         Object request = admitted == null ? operation.text : admitted.request();
         if (error.code() == Code.INTERNAL_ERROR) {
-            LOG.error("The S3 request {} {} failed", sender.requestId(), request, Workers.cause(thrown));
+            LOG.error("The S3 request {} {} failed", sender.requestId, request, Workers.cause(thrown));
         } else {
-            LOG.debug("The S3 request {} {} failed", sender.requestId(), request, Workers.cause(thrown));
+            LOG.debug("The S3 request {} {} failed", sender.requestId, request, Workers.cause(thrown));
         }
         return error;
     }
@@ -290,7 +290,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
             failure = tooManyDocuments();
         }
         if (failure != null) {
-            answer(Reply.of(failure.withAdvice(advice), sender.requestId()));
+            answer(Reply.of(failure.withAdvice(advice), sender.requestId));
         } else if (call != null && (owesContinue || isReceived || !queue.isEmpty())) {
             work(call);
         }
@@ -368,7 +368,7 @@ final class Exchange implements Operations.Caller, Documents.Holder {
     private void send(Reply result) {
         releaseMemory();
         boolean fits = tryHold(shared.replyDocuments(), result.document().remaining(), !operation.isRead());
-        Reply reply = fits ? result : Reply.of(tooManyDocuments(), sender.requestId());
+        Reply reply = fits ? result : Reply.of(tooManyDocuments(), sender.requestId);
         // After an unread or malformed body, the next bytes of the connection are not a request.
         boolean isReusable = isReceived
                 && !owesContinue

@@ -77,7 +77,7 @@ final class Operations {
         if (isCurrent && operation.storesBody()) {
             FilePath path = operation == Operation.PUT_OBJECT ? writes.target(request) : uploads.target(request);
             if (!isInMemory) {
-                body.streamTo(path, payload.declaredBytes());
+                body.streamTo(path, payload.declaredBytes);
             }
         }
         return body;

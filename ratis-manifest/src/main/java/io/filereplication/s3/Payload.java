@@ -29,19 +29,21 @@ final class Payload {
     /** The SDK for JavaScript puts the CRC-32 of no bytes into each presigned URL, whatever the body will be. S3 ignores it. */
     private static final String CRC32_OF_EMPTY = "AAAAAA==";
 
+    /** The length of the content, or -1 if the client does not know it. */
+    final long declaredBytes;
+
     private final @Nullable Chunks chunks;
     private final @Nullable String sha256;
     private final boolean hasTrailer;
     private final Map<Checksum, String> claimed = new EnumMap<>(Checksum.class);
     private final Set<Checksum> inTrailer = EnumSet.noneOf(Checksum.class);
-    private final long declaredBytes;
     private final long maxBytes;
     private final Code tooLarge;
     private long receivedBytes;
 
     /** Rejects a request whose headers do not describe a body that we can verify. */
     Payload(Request request, Operation operation, Signature signature) throws S3Exception {
-        String form = signature.payload();
+        String form = signature.payload;
         chunks = switch (form) {
             case "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" ->
                 new Chunks(signature);
@@ -142,11 +144,6 @@ final class Payload {
             throw Code.INVALID_REQUEST.because(
                     "x-amz-checksum-type is " + quote(type) + ": send COMPOSITE or FULL_OBJECT");
         }
-    }
-
-    /** The length of the content, or -1 if the client does not know it. */
-    long declaredBytes() {
-        return declaredBytes;
     }
 
     /** The checksums that the body must compute. */

@@ -40,15 +40,15 @@ final class ReplySender {
     /** The size of a piece if the budget is exhausted. */
     private static final int SMALL_PIECE_BYTES = 16 * 1024;
 
+    final String requestId = HexFormat.of()
+            .withUpperCase()
+            .toHexDigits(ThreadLocalRandom.current().nextLong());
     private final Shared shared;
     private final Channel channel;
     private final boolean isHead;
     /** Gets the size of each piece that is handed to the network. */
     private final LongConsumer sending;
 
-    private final String requestId = HexFormat.of()
-            .withUpperCase()
-            .toHexDigits(ThreadLocalRandom.current().nextLong());
     /** True once the status is sent. */
     private boolean hasBegun;
 
@@ -68,10 +68,6 @@ final class ReplySender {
         } catch (RejectedExecutionException e) {
             task.run();
         }
-    }
-
-    String requestId() {
-        return requestId;
     }
 
     /** Returns true while the sender waits for the disk. */

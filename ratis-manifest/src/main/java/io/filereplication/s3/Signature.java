@@ -57,10 +57,12 @@ final class Signature {
         }
     });
 
+    /** The signed description of the body: its SHA-256, or the name of its form. */
+    final String payload;
+
     private final AccessKey key;
     private final String time;
     private final String scope;
-    private final String payload;
     private Request request;
     private String previous = "";
 
@@ -236,11 +238,6 @@ final class Signature {
 
     AccessKey key() {
         return key;
-    }
-
-    /** The signed description of the body: its SHA-256, or the name of its form. */
-    String payload() {
-        return payload;
     }
 
     void verifyChunk(byte[] sha256, String claimed) throws S3Exception {

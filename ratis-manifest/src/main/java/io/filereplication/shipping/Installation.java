@@ -61,14 +61,16 @@ final class Installation {
     private static final int MAX_LOGGED_NAMES = 10;
     private static final Pattern LOG_FILE = Pattern.compile("log_(?:inprogress_)?(\\d+).*");
 
+    final SnapshotDirectories directories;
+    /** The directory with the old files of the state machine, until the new ones are loaded. */
+    final Path replaced;
+
     private final RaftStorage storage;
     private final SnapshotDirectories home;
-    private final SnapshotDirectories directories;
     private final Path stateMachine;
     private final Path markers;
     private final Path directory;
     private final Path downloaded;
-    private final Path replaced;
     private final Path installing;
     private final Path installed;
     private final NodeLog log;
@@ -150,15 +152,6 @@ final class Installation {
         } catch (IOException | UncheckedIOException e) {
             log.warn(LOG, "cannot delete {} of the removed group: {}", directories.work(), e.toString());
         }
-    }
-
-    SnapshotDirectories directories() {
-        return directories;
-    }
-
-    /** The directory with the old files of the state machine, until the new ones are loaded. */
-    Path replaced() {
-        return replaced;
     }
 
     /** The snapshot whose installation has begun, but that is not loaded yet; null if there is none. */

@@ -87,7 +87,7 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     }
 
     private Opened wire(RaftServer server, Installation installation) throws IOException {
-        SnapshotDirectories directories = installation.directories();
+        SnapshotDirectories directories = installation.directories;
         SnapshotParts parts = opener.open(server, directories.work(), directories.downloaded());
         CatchUpLease lease = new CatchUpLease(own, server.getId(), parts.download());
         SnapshotInstaller installer = new SnapshotInstaller(application, installation, parts, lease);

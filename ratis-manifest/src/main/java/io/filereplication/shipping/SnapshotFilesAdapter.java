@@ -149,7 +149,7 @@ final class SnapshotFilesAdapter implements ApplicationState {
     private void reload(SnapshotId snapshot, Installation installation) throws IOException {
         // Without a file of its kind, loadLatestSnapshot() throws a NullPointerException.
         if (own.getStateMachineStorage() instanceof SimpleStateMachineStorage cache
-                && hasSingleFileSnapshot(installation.directories().files())) {
+                && hasSingleFileSnapshot(installation.directories.files())) {
             var unused = cache.loadLatestSnapshot();
             resumeOrRepeat();
         } else {

@@ -99,7 +99,7 @@ final class SnapshotInstaller {
                             "cannot install snapshot {}, and stops this group: {}. The old files stay in {}, and the next start tries the new ones again",
                             snapshot,
                             e.toString(),
-                            installation.replaced(),
+                            installation.replaced,
                             e);
             throw e;
         }

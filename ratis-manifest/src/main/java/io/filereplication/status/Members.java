@@ -5,7 +5,6 @@ import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.log.Reasons;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
@@ -81,8 +80,7 @@ public final class Members {
                             .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS)
                             .exceptionally(failure -> new MemberAnswer.Silent<>(reason(failure, timeout))));
         }
-        List<CompletableFuture<MemberAnswer<T>>> all = List.copyOf(pending.values());
-        return CompletableFuture.allOf(all.toArray(CompletableFuture[]::new))
+        return CompletableFuture.allOf(pending.values().toArray(CompletableFuture[]::new))
                 .thenApplyAsync(
                         unused -> {
                             Map<NodeId, MemberAnswer<T>> replies = new TreeMap<>();

@@ -88,7 +88,7 @@ class InstallationTest {
     void killedBetweenTheTwoRenames() throws IOException {
         Installation killed = installation();
         killed.begin(SNAPSHOT, MEMBERS);
-        Files.move(own, killed.replaced());
+        Files.move(own, killed.replaced);
 
         assertFinishes();
     }
@@ -98,7 +98,7 @@ class InstallationTest {
     void killedBetweenTheTwoRenamesAndTheDirectoryWasMadeAgain() throws IOException {
         Installation killed = installation();
         killed.begin(SNAPSHOT, MEMBERS);
-        Files.move(own, killed.replaced());
+        Files.move(own, killed.replaced);
         Files.createDirectory(own);
 
         assertFinishes();
@@ -118,7 +118,7 @@ class InstallationTest {
         assertThat(next.begun()).isEqualTo(SNAPSHOT);
         next.exchange();
         assertThat(state()).isEqualTo("new");
-        assertThat(next.replaced()).as("until the new files are loaded").exists();
+        assertThat(next.replaced).as("until the new files are loaded").exists();
         next.loaded();
         next.deleteDiscarded();
 
@@ -144,19 +144,19 @@ class InstallationTest {
     @Test
     void killedBeforeTheOldFilesWereDeleted() throws IOException {
         Installation killed = installation();
-        Files.move(own, killed.replaced());
+        Files.move(own, killed.replaced);
 
         installation().discardReplaced();
         installation().deleteDiscarded();
 
-        assertThat(killed.replaced()).doesNotExist();
+        assertThat(killed.replaced).doesNotExist();
     }
 
     @Test
     void filesThatSomebodyElseMadeAreNotDeleted() throws IOException {
         Installation killed = installation();
         killed.begin(SNAPSHOT, MEMBERS);
-        Files.move(own, killed.replaced());
+        Files.move(own, killed.replaced);
         write(own, "of another program");
 
         assertThatThrownBy(() -> installation().exchange()).hasMessageContaining(own + " away");

@@ -56,7 +56,7 @@ final class Attempt {
 
     private static final double CLEARLY_FEWER = 0.9;
 
-    private final SnapshotOffer offer;
+    final SnapshotOffer offer;
     private final SnapshotStore store;
     private final Fetcher fetcher;
     private final Supplier<Offers> offers;
@@ -97,10 +97,6 @@ final class Attempt {
         this.log = parts.log();
         this.isCancelled = isCancelled;
         this.onReceived = onReceived;
-    }
-
-    SnapshotOffer offer() {
-        return offer;
     }
 
     long hereBytes() {

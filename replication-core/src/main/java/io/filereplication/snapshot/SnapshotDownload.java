@@ -304,18 +304,18 @@ public final class SnapshotDownload {
             return new Progress(null, null, 0, 0, null, now.problem());
         }
         boolean isReady = now.state() instanceof Ready;
-        long total = attempt.offer().totalBytes();
+        long total = attempt.offer.totalBytes();
         long here = isReady ? total : attempt.hereBytes();
         Duration remaining = !isReady && now.bytesPerSecond() >= 1
                 ? Duration.ofSeconds((long) Math.ceil((total - here) / now.bytesPerSecond()))
                 : null;
-        return new Progress(attempt.offer().id(), attempt.source(), here, total, remaining, now.problem());
+        return new Progress(attempt.offer.id(), attempt.source(), here, total, remaining, now.problem());
     }
 
     // The transitions, in the order of a download. Everything below runs on the owner, except the jobs.
 
     private void onNeed(long index) {
-        boolean isChosenUseful = chosen != null && chosen.offer().id().index() >= index;
+        boolean isChosenUseful = chosen != null && chosen.offer.id().index() >= index;
         if (state instanceof Idle) {
             restartStuckTimeout();
         } else if (index == leastIndex) {
@@ -421,14 +421,14 @@ public final class SnapshotDownload {
         log.info(
                 LOG,
                 "snapshot {} is complete: {} MB, of which {} MB were received in {} s",
-                attempt.offer().id(),
-                megabytes(attempt.offer().totalBytes()),
+                attempt.offer.id(),
+                megabytes(attempt.offer.totalBytes()),
                 megabytes(attempt.receivedBytes()),
                 TimeUnit.NANOSECONDS.toSeconds(scheduler.nanoTime() - fetching.sinceNanos()));
         problem = null;
         failures = 0;
         restartStuckTimeout();
-        enter(new Ready(attempt.offer().id()));
+        enter(new Ready(attempt.offer.id()));
     }
 
     private void pause(String why) {
@@ -464,9 +464,7 @@ public final class SnapshotDownload {
      * when they have hashed it. If they purged the log meanwhile, each snapshot could be too old when it is offered.
      */
     private void renewLease() {
-        Lease lease = chosen == null
-                ? Lease.onLog(leastIndex)
-                : Lease.on(chosen.offer().id());
+        Lease lease = chosen == null ? Lease.onLog(leastIndex) : Lease.on(chosen.offer.id());
         requests.send(isStuck(receivedBytes()) ? null : lease);
     }
 

@@ -37,12 +37,12 @@ record KeySchedule(ClusterSecret secret, Ends ends) {
     private static final byte[] MEMBER_LABEL = "filereplication member request".getBytes(StandardCharsets.US_ASCII);
 
     SecretKeySpec helloKey(byte[] clientNonce) {
-        return derive(MessageKind.HELLO, Protocol.HELLO_FORMAT, clientNonce, HelloResponse.NO_SESSION);
+        return derive(MessageKind.HELLO.label(), Protocol.HELLO_FORMAT, clientNonce, HelloResponse.NO_SESSION);
     }
 
     SecretKeySpec helloResponseKey(byte[] clientNonce, byte[] serverNonce) {
         return derive(
-                MessageKind.HELLO_ANSWER,
+                MessageKind.HELLO_ANSWER.label(),
                 Protocol.HELLO_FORMAT,
                 both(clientNonce, serverNonce),
                 HelloResponse.NO_SESSION);
@@ -53,7 +53,7 @@ record KeySchedule(ClusterSecret secret, Ends ends) {
         byte[] salt = both(clientNonce, serverNonce);
         Map<MessageKind, SecretKeySpec> keys = new EnumMap<>(MessageKind.class);
         for (MessageKind kind : SessionKeys.KINDS) {
-            keys.put(kind, derive(kind, version, salt, id));
+            keys.put(kind, derive(kind.label(), version, salt, id));
         }
         return new SessionKeys(id, version, keys);
     }
@@ -61,10 +61,6 @@ record KeySchedule(ClusterSecret secret, Ends ends) {
     /** The key of requests that travel through Raft's port. Both ends name the receiver. */
     SecretKeySpec memberKey() {
         return derive(MEMBER_LABEL, Protocol.HELLO_FORMAT, new byte[0], HelloResponse.NO_SESSION);
-    }
-
-    private SecretKeySpec derive(MessageKind kind, int version, byte[] salt, SessionId id) {
-        return derive(kind.label(), version, salt, id);
     }
 
     private SecretKeySpec derive(byte[] label, int version, byte[] salt, SessionId id) {

@@ -88,10 +88,8 @@ final class RequestCodec {
             return new RequestedItem.Unacceptable(RefusalCode.VERSION);
         }
         boolean badCopy = flags == BAD_COPY;
-        if (size < 0 || length < 0 || length > Protocol.MAX_RESPONSE_BYTES) {
-            return new RequestedItem.Unacceptable(RefusalCode.MALFORMED);
-        }
-        if (badCopy && (offset != 0 || length != 0)) {
+        boolean isInRange = size >= 0 && length >= 0 && length <= Protocol.MAX_RESPONSE_BYTES;
+        if (!isInRange || (badCopy && (offset != 0 || length != 0))) {
             return new RequestedItem.Unacceptable(RefusalCode.MALFORMED);
         }
 

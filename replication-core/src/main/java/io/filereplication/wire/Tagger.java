@@ -5,7 +5,6 @@ import java.security.InvalidKeyException;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import javax.crypto.Mac;
-import javax.crypto.ShortBufferException;
 import javax.crypto.spec.SecretKeySpec;
 
 /** Computes HMAC-SHA256 tags with one key. Not thread-safe. Uses the JDK's implementation, because Bouncy Castle's is several times slower. */
@@ -14,7 +13,6 @@ final class Tagger {
 
     private final SecretKeySpec key;
     private final Mac mac;
-    private final byte[] computed = new byte[Protocol.TAG_BYTES];
 
     Tagger(SecretKeySpec key) {
         this.key = key;
@@ -50,23 +48,13 @@ final class Tagger {
 
     /** Writes the tag of the added bytes to {@code target}. */
     void finish(ByteBuffer target) {
-        target.put(compute());
+        target.put(mac.doFinal());
     }
 
     /** Returns true if the 32 bytes of {@code message} at {@code at} are the tag of the added bytes. Runs in constant time. */
     boolean matches(ByteBuffer message, int at) {
         byte[] claimed = new byte[Protocol.TAG_BYTES];
         message.duplicate().position(at).get(claimed);
-        return MessageDigest.isEqual(compute(), claimed);
-    }
-
-    private byte[] compute() {
-        try {
-            mac.doFinal(computed, 0);
-            return computed;
-        } catch (ShortBufferException e) {
-            throw new IllegalStateException(
-                    "A tag of " + ALGORITHM + " is longer than " + Protocol.TAG_BYTES + " bytes", e);
-        }
+        return MessageDigest.isEqual(mac.doFinal(), claimed);
     }
 }

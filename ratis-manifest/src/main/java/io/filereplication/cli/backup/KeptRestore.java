@@ -49,18 +49,18 @@ final class KeptRestore {
         this.streams = command.streams;
         this.paths = paths;
         this.now = now;
-        this.unrestored = new LinkedHashSet<>(paths.named());
-        if (paths.named().size() > Change.MAX_OPERATIONS) {
-            throw ExitCode.USAGE.because(paths.named().size() + " paths are more than the limit of "
+        this.unrestored = new LinkedHashSet<>(paths.named);
+        if (paths.named.size() > Change.MAX_OPERATIONS) {
+            throw ExitCode.USAGE.because(paths.named.size() + " paths are more than the limit of "
                     + Change.MAX_OPERATIONS + ": name their directory, with a '/' at its end");
         }
-        if (command.version != null && (paths.named().size() > 1 || hasDirectory())) {
+        if (command.version != null && (paths.named.size() > 1 || hasDirectory())) {
             throw ExitCode.USAGE.because("--from-version selects a version of one file: name only that file");
         }
     }
 
     private boolean hasDirectory() {
-        return paths.named().stream().anyMatch(RestoredPaths::isDirectory);
+        return paths.named.stream().anyMatch(RestoredPaths::isDirectory);
     }
 
     int run(Commit commit) throws CommandFailure, IOException {
@@ -81,7 +81,7 @@ final class KeptRestore {
             throw ExitCode.USAGE.because(
                     "The node has an older release, which restores only deleted files: name each file, and give no options");
         }
-        for (String path : paths.named()) {
+        for (String path : paths.named) {
             commit.add(Operation.restoreDeleted(Paths.file(path), command.replace));
         }
         return commit.run(command);
@@ -114,7 +114,7 @@ final class KeptRestore {
         if (!paths.match(path) || chosen == null || outdated.contains(path)) {
             return;
         }
-        boolean isNamed = paths.named().contains(path.value());
+        boolean isNamed = paths.named.contains(path.value());
         FileEntry present = chosen.present();
         if (present != null && !command.replace) {
             if (isNamed) {

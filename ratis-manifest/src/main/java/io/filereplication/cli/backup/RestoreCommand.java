@@ -109,7 +109,7 @@ public final class RestoreCommand extends ControlCommand {
         if (from == null) {
             return new KeptRestore(this, chosen, Instant.now()).run(commit);
         }
-        BackupChoice choice = BackupChoice.of(from, chosen.named(), Instant.now());
+        BackupChoice choice = BackupChoice.of(from, chosen.named, Instant.now());
         return new BackupRestore(this, choice, chosen).run(commit);
     }
 
@@ -163,16 +163,13 @@ public final class RestoreCommand extends ControlCommand {
         for (KeptVersions.Version each : ofPath) {
             FileEntry entry = each.entry();
             boolean isReplaced = each.present() != null;
-            if (output.json) {
-                streams.result(
-                        Json.of(entry).put("deleted_at", each.at().toString()).put("registered", isReplaced));
-            } else {
-                String which = isReplaced || ofPath.size() > 1
-                        ? "  (version " + entry.contentLsn() + (isReplaced ? ", replaced)" : ")")
-                        : "";
-                streams.result(String.format(
-                        "%10s  %s  %s%s", Amounts.size(entry.sizeBytes()), each.at(), entry.path(), which));
-            }
+            Json json = Json.of(entry).put("deleted_at", each.at().toString()).put("registered", isReplaced);
+            String which = isReplaced || ofPath.size() > 1
+                    ? "  (version " + entry.contentLsn() + (isReplaced ? ", replaced)" : ")")
+                    : "";
+            report(
+                    json,
+                    String.format("%10s  %s  %s%s", Amounts.size(entry.sizeBytes()), each.at(), entry.path(), which));
         }
     }
 }

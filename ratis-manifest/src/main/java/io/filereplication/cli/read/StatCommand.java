@@ -2,7 +2,6 @@ package io.filereplication.cli.read;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
-import io.filereplication.Lsn;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Table;
 import io.filereplication.cli.session.ControlCommand;
@@ -18,7 +17,7 @@ import io.filereplication.status.StatusMessages;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
+import java.util.Objects;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -88,13 +87,9 @@ public final class StatCommand extends ControlCommand {
         }
         FileStatus status = StatusMessages.decodeFile(member.getStatus());
         return json.put("holds", status.holds(entry.contentLsn()))
-                .put("held_version", text(status.held()))
-                .put("registered_version", text(status.registered()))
+                .put("held_version", Objects.toString(status.held(), null))
+                .put("registered_version", Objects.toString(status.registered(), null))
                 .put("applied_index", status.appliedIndex());
-    }
-
-    private static @Nullable String text(@Nullable Lsn lsn) {
-        return lsn == null ? null : lsn.toString();
     }
 
     private static String holding(FileEntry entry, MemberProto member) {

@@ -83,7 +83,7 @@ public final class NodeCommand extends Subcommand {
                     + ", commands with --dir " + options.directory());
             streams.out().flush();
             while (!terminated.await(1, TimeUnit.SECONDS)) {
-                Optional<FileReplicationNode.Refusal> refusal = node.refusal();
+                Optional<FileReplicationNode.Refusal> refusal = node.node().refused();
                 if (refusal.isPresent()) {
                     return refusal;
                 }

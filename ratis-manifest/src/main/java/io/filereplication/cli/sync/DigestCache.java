@@ -113,8 +113,7 @@ public final class DigestCache implements AutoCloseable {
         this.tree = tree;
         this.begun = begun;
         // Two trees with the same name would only replace each other's cache.
-        String name = "%08x%08x.digests"
-                .formatted(tree.root().toString().hashCode(), tree.prefix().hashCode());
+        String name = "%08x%08x.digests".formatted(tree.root.toString().hashCode(), tree.prefix.hashCode());
         this.file = directory == null ? null : directory.resolve(name);
         this.known = new Records(open());
     }

@@ -119,7 +119,7 @@ public final class DirectorySource implements Comparison.Source<LocalFile> {
 
     /** At the top directory, the markers are among the registered files. Buckets stay, and {@link TreeChange} deletes folders. */
     boolean isMarkerOfS3(FilePath path) {
-        return tree.prefix().isEmpty() && S3Files.isMarker(path);
+        return tree.prefix.isEmpty() && S3Files.isMarker(path);
     }
 
     Sha256 hash(LocalFile source) throws CommandFailure, IOException {

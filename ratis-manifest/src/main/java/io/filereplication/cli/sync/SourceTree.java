@@ -32,10 +32,12 @@ import org.jspecify.annotations.Nullable;
  */
 @SuppressWarnings("EnumOrdinal") // a spool ends with the process that wrote it
 public final class SourceTree implements AutoCloseable {
+    /** The real path of the directory. */
+    final Path root;
+
+    final String prefix;
     private final Path directory;
-    private final Path root;
     private final Stamp rootStamp;
-    private final String below;
     private final Excludes excludes;
     private final Streams streams;
     private final Spool<LocalFile> sources = Spool.sorted(LocalFile.CODEC, (a, b) -> a.path.compareTo(b.path));
@@ -95,8 +97,8 @@ public final class SourceTree implements AutoCloseable {
         }
     }
 
-    /** @param below the path in the cluster that gets the files: empty, or with a slash at its end */
-    public SourceTree(Path directory, String below, Excludes excludes, Streams streams) throws CommandFailure {
+    /** @param prefix the path in the cluster that gets the files: empty, or with a slash at its end */
+    public SourceTree(Path directory, String prefix, Excludes excludes, Streams streams) throws CommandFailure {
         if (directory.toString().isEmpty()) {
             // A script with an unset variable must not sync its working directory.
             throw ExitCode.USAGE.because("The source is empty: write '.' for the working directory");
@@ -106,8 +108,8 @@ public final class SourceTree implements AutoCloseable {
                     directory + (Files.exists(directory) ? " is not a directory" : " does not exist")
                             + ": name the directory that contains the files");
         }
-        if (!below.isEmpty()) {
-            Paths.file(below.substring(0, below.length() - 1));
+        if (!prefix.isEmpty()) {
+            Paths.file(prefix.substring(0, prefix.length() - 1));
         }
         try {
             this.root = directory.toRealPath();
@@ -119,7 +121,7 @@ public final class SourceTree implements AutoCloseable {
             throw ExitCode.USAGE.because(undecoded(root.toString()) + ": rename the directory");
         }
         this.directory = directory;
-        this.below = below;
+        this.prefix = prefix;
         this.excludes = excludes;
         this.streams = streams;
     }
@@ -256,7 +258,7 @@ public final class SourceTree implements AutoCloseable {
             return;
         }
         try {
-            FilePath path = FilePath.of(below + name);
+            FilePath path = FilePath.of(prefix + name);
             if (path.isHidden()) {
                 reject(path + " is a reserved path");
                 return;
@@ -290,7 +292,7 @@ public final class SourceTree implements AutoCloseable {
     private void protect(String name, Stamp stamp, Role role) throws IOException {
         FilePath path;
         try {
-            path = FilePath.of(below + name);
+            path = FilePath.of(prefix + name);
         } catch (InvalidFilePathException e) {
             return; // no registered file has this path
         }
@@ -370,16 +372,7 @@ public final class SourceTree implements AutoCloseable {
     }
 
     private String relative(FilePath path) {
-        return path.value().substring(below.length());
-    }
-
-    /** The real path of the directory. */
-    Path root() {
-        return root;
-    }
-
-    String prefix() {
-        return below;
+        return path.value().substring(prefix.length());
     }
 
     /** The number of files to put. */

@@ -126,7 +126,7 @@ final class TreeChange implements AutoCloseable {
                 tree.sources().forEach(file -> paths.add(file.path()));
             }
         }
-        inventory = new Inventory(command, tree.prefix(), paths, true);
+        inventory = new Inventory(command, tree.prefix, paths, true);
         try (progress) {
             if (list == null) {
                 tree.walk(options.followsLinks, rules.trustsEmpty(), progress);
@@ -210,7 +210,7 @@ final class TreeChange implements AutoCloseable {
 
     private void requireNoOtherWriter() throws CommandFailure, IOException, InterruptedException {
         FilePath changed;
-        try (Inventory after = new Inventory(command, tree.prefix(), List.of(), false)) {
+        try (Inventory after = new Inventory(command, tree.prefix, List.of(), false)) {
             changed = changedByOthers(
                     Objects.requireNonNull(Objects.requireNonNull(inventory).await()),
                     Objects.requireNonNull(after.await()));
@@ -310,12 +310,12 @@ final class TreeChange implements AutoCloseable {
     int deleteFolders() throws CommandFailure, IOException {
         try (Parts parts = Parts.inGivenOrder()) {
             try (RegisteredFiles files = command.registeredFiles()) {
-                for (FileEntry marker : files.folders(tree.prefix())) {
+                for (FileEntry marker : files.folders(tree.prefix)) {
                     String folder = S3Files.folder(marker.path());
                     FilePath path = Paths.file(folder.substring(0, folder.length() - 1));
                     // A view or a backup of all files has the marker itself.
-                    boolean isInSource = tree.prefix().isEmpty() && Files.exists(tree.file(marker.path()));
-                    if (!folder.equals(tree.prefix()) && !isInSource && isGone(path) && !files.hasFilesBelow(path)) {
+                    boolean isInSource = tree.prefix.isEmpty() && Files.exists(tree.file(marker.path()));
+                    if (!folder.equals(tree.prefix) && !isInSource && isGone(path) && !files.hasFilesBelow(path)) {
                         parts.add(Operation.delete(marker.path()));
                     }
                 }
@@ -343,7 +343,7 @@ final class TreeChange implements AutoCloseable {
 
     /** Returns false if the file system ignores case, and has found {@code file} under another spelling. */
     private boolean hasExactName(Path file) {
-        for (Path each = file; each != null && !each.equals(tree.root()); each = each.getParent()) {
+        for (Path each = file; each != null && !each.equals(tree.root); each = each.getParent()) {
             String name = String.valueOf(each.getFileName());
             String[] found = each.resolveSibling("").toFile().list((directory, sibling) -> sibling.equals(name));
             if (found == null || found.length == 0) {

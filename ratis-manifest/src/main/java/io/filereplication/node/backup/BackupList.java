@@ -31,6 +31,7 @@ import org.apache.ratis.thirdparty.com.google.gson.JsonElement;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParseException;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
+import org.apache.ratis.util.function.CheckedFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -58,6 +59,7 @@ public final class BackupList implements AutoCloseable {
 
     private static final int DIGEST_CHARS = 64;
 
+    final Backup backup;
     private final Path directory;
     private final InputStream in;
     private final MessageDigest digest = Sha256.newDigest();
@@ -66,7 +68,6 @@ public final class BackupList implements AutoCloseable {
     private int start;
     private int end;
     private long lines;
-    private final Backup backup;
     private @Nullable FilePath last;
     private boolean hasEnded;
 
@@ -125,10 +126,6 @@ public final class BackupList implements AutoCloseable {
         out.write('\n');
     }
 
-    Backup backup() {
-        return backup;
-    }
-
     /**
      * Returns the next entry in path order, or null after the last one. Some damage shows only at the end, so read the list once to its
      * end before you act on it.
@@ -167,17 +164,13 @@ public final class BackupList implements AutoCloseable {
         }
     }
 
-    @FunctionalInterface
-    private interface Parser<T> {
-        T parse(JsonObject line) throws CommandFailure;
-    }
-
-    private <T> @Nullable T parseLine(Parser<T> parser) throws IOException, CommandFailure {
+    private <T> @Nullable T parseLine(CheckedFunction<JsonObject, T, CommandFailure> parser)
+            throws IOException, CommandFailure {
         try {
             String line = readLine();
             return line == null
                     ? null
-                    : parser.parse(JsonParser.parseString(line).getAsJsonObject());
+                    : parser.apply(JsonParser.parseString(line).getAsJsonObject());
         } catch (JsonParseException
                 | IllegalArgumentException
                 | IllegalStateException

@@ -155,7 +155,7 @@ public final class Backups {
 
     private static Backup read(Path directory) throws CommandFailure {
         try (BackupList list = BackupList.open(directory)) {
-            return list.backup();
+            return list.backup;
         } catch (AccessDeniedException e) {
             throw ExitCode.FAILED.because(
                     "This user may not read " + directory + ": run the command as the node's user", e);

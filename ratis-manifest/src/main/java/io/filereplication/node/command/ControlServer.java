@@ -22,6 +22,7 @@ import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
+import org.apache.ratis.util.function.CheckedConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -51,14 +52,8 @@ public final class ControlServer implements AutoCloseable {
     private final UserPrincipal owner;
     private final String name;
     private final Scheduler scheduler;
-    private final Commands commands;
+    private final CheckedConsumer<SocketChannel, IOException> commands;
     private final Set<SocketChannel> connections = ConcurrentHashMap.newKeySet();
-
-    /** Handles a connection until it ends. */
-    @FunctionalInterface
-    interface Commands {
-        void serve(SocketChannel connection) throws IOException;
-    }
 
     private ControlServer(
             Path path,
@@ -66,7 +61,7 @@ public final class ControlServer implements AutoCloseable {
             UserPrincipal owner,
             String name,
             Scheduler scheduler,
-            Commands commands) {
+            CheckedConsumer<SocketChannel, IOException> commands) {
         this.path = path;
         this.server = server;
         this.owner = owner;
@@ -100,9 +95,10 @@ public final class ControlServer implements AutoCloseable {
 
     /**
      * Listens at {@code path}. {@code scheduler} needs one worker more than {@value #CONNECTIONS}, and is closed with this
-     * server. {@code name} is used in log lines.
+     * server. {@code name} is used in log lines. {@code commands} handles a connection until it ends.
      */
-    public static ControlServer listen(Path path, String name, Scheduler scheduler, Commands commands)
+    public static ControlServer listen(
+            Path path, String name, Scheduler scheduler, CheckedConsumer<SocketChannel, IOException> commands)
             throws CommandFailure, IOException {
         ServerSocketChannel listening = ControlSocket.listen(path);
         try {
@@ -206,7 +202,7 @@ public final class ControlServer implements AutoCloseable {
 
     private void serve(SocketChannel connection) {
         try (connection) {
-            commands.serve(connection);
+            commands.accept(connection);
         } catch (IOException e) {
             LOG.debug("{}: a connection to a command broke", this, e);
         } finally {

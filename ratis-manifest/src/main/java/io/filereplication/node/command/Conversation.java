@@ -166,10 +166,6 @@ final class Conversation {
         }
     }
 
-    void data(ByteString data) throws IOException {
-        reply(ReplyProto.newBuilder().setData(data).build());
-    }
-
     /** Returns false if the command has just got a {@link #progress}. */
     boolean isProgressDue() {
         return scheduler.nanoTime() - nextProgressNanos >= 0;

@@ -129,7 +129,8 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
                 throw new EOFException(
                         file.path() + " is truncated on this node's disk: run 'verify' to pull it again");
             }
-            conversation.data(ByteString.copyFrom(buffer.flip()));
+            ByteString data = ByteString.copyFrom(buffer.flip());
+            conversation.reply(ReplyProto.newBuilder().setData(data).build());
             position += read;
         }
     }

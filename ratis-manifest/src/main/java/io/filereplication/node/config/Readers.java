@@ -97,9 +97,4 @@ public enum Readers {
         }
         return null;
     }
-
-    @Override
-    public String toString() {
-        return name().toLowerCase(Locale.ROOT);
-    }
 }

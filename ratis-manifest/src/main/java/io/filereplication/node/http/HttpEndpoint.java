@@ -1,5 +1,6 @@
 package io.filereplication.node.http;
 
+import static java.util.concurrent.CompletableFuture.completedFuture;
 import static org.apache.ratis.thirdparty.io.netty.util.NetUtil.toSocketAddressString;
 
 import io.filereplication.Problem;
@@ -150,21 +151,17 @@ public final class HttpEndpoint implements AutoCloseable {
 
     private CompletableFuture<Reply> reply(FullHttpRequest request) {
         if (request.decoderResult().isFailure()) {
-            return now(new Reply(HttpResponseStatus.BAD_REQUEST, TEXT, "This is not a valid request\n"));
+            return completedFuture(new Reply(HttpResponseStatus.BAD_REQUEST, TEXT, "This is not a valid request\n"));
         }
         if (!request.method().equals(HttpMethod.GET) && !request.method().equals(HttpMethod.HEAD)) {
-            return now(new Reply(HttpResponseStatus.METHOD_NOT_ALLOWED, TEXT, "Use GET or HEAD\n"));
+            return completedFuture(new Reply(HttpResponseStatus.METHOD_NOT_ALLOWED, TEXT, "Use GET or HEAD\n"));
         }
         String uri = request.uri().replaceAll("%(?!\\p{XDigit}{2})", "%25"); // Netty throws for a malformed escape
         try {
             return route(new QueryStringDecoder(uri).path(), request.headers()).exceptionally(this::failed);
         } catch (RuntimeException e) {
-            return now(failed(e));
+            return completedFuture(failed(e));
         }
-    }
-
-    private static CompletableFuture<Reply> now(Reply reply) {
-        return CompletableFuture.completedFuture(reply);
     }
 
     private Reply failed(Throwable failure) {
@@ -176,13 +173,15 @@ public final class HttpEndpoint implements AutoCloseable {
         return switch (path) {
             // The page needs the other members' replies, which can take seconds. No thread blocks meanwhile.
             case "/" -> watch.sample().thenApplyAsync(sample -> page(sample, headers), handlers);
-            case "/health" -> now(reasons(probe.needsRestart()));
-            case "/ready" -> now(reasons(probe.notReady()));
+            case "/health" -> completedFuture(reasons(probe.needsRestart()));
+            case "/ready" -> completedFuture(reasons(probe.notReady()));
             case "/metrics" ->
-                now(new Reply(HttpResponseStatus.OK, PrometheusText.CONTENT_TYPE, node.prometheusMetrics()));
+                completedFuture(
+                        new Reply(HttpResponseStatus.OK, PrometheusText.CONTENT_TYPE, node.prometheusMetrics()));
             case "/runbook" ->
-                now(runbook.isEmpty() ? notFound() : new Reply(HttpResponseStatus.OK, HTML, runbook.page()));
-            default -> now(notFound());
+                completedFuture(
+                        runbook.isEmpty() ? notFound() : new Reply(HttpResponseStatus.OK, HTML, runbook.page()));
+            default -> completedFuture(notFound());
         };
     }
 
