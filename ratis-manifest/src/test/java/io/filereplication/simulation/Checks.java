@@ -377,7 +377,9 @@ final class Checks {
             seen(node).promised.put(name, life.manifest().round());
         }
         FilePath path = isForeign ? FilePath.of(from) : null;
-        if (path != null && !node.unrecorded().contains(path)) {
+        // A start hashes nothing, so it keeps a file whose new inode a failing disk has not let into the journal.
+        boolean isUnknown = node.wasMoved() && node.storageFaults() > 0 && (life == null || !life.isOpen());
+        if (path != null && !node.unrecorded().contains(path) && !isUnknown) {
             violated(node, from + ", which this node has published, was taken for somebody else's");
         }
     }
@@ -672,6 +674,10 @@ final class Checks {
             if (!Arrays.equals(bytes, world.book().contentOf(entry.path(), entry.contentLsn()))) {
                 return "it has other bytes than " + entry + ": " + world.book().versionsOf(entry.path(), bytes);
             }
+        }
+        // An unlink that reports an error may have removed the file, which then reaches the trash with the retry.
+        if (world.variant().hasCallers() && puller.undeleted().isPresent()) {
+            return puller.undeleted().orElseThrow();
         }
         for (FilePath path : found.keySet()) {
             if (!wanted.containsKey(path) && !ignored.contains(path) && !isNobodys(node, life, path)) {

@@ -350,7 +350,8 @@ final class Life {
             SplittableRandom random) {
         PullerPeers peers = new PullerPeers(
                 watched,
-                watched.watching(world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node)),
+                watched.watching(
+                        world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node), health),
                 members,
                 world.variant().relays(node) ? Routes.of(node.id(), members, health, real, scheduler) : null);
         PullerHost host = new PullerHost(

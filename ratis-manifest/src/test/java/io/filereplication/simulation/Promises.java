@@ -442,13 +442,14 @@ final class Promises {
                         && other.createdAt().equals(entry.createdAt()));
     }
 
-    /** Leaves out the documented reasons: the trash was emptied or too small, the file was moved, or a disk was damaged. */
+    /** Leaves out the documented reasons: the trash was emptied or too small, the file was moved or looks so after a snapshot, or a disk was damaged. */
     private boolean mustBeRestorable(Loss loss) {
         FileEntry entry = loss.entry();
         FileEntry current = log.head().entries().get(entry.path());
         return acknowledged.contains(entry.version())
                 && (current == null || !current.hasContentOf(entry))
                 && !loss.isMoved()
+                && !(installedAt > loss.step() && hasTwin(entry))
                 && committed.get(entry.version()) > excusedUntil
                 && world.nodes().stream().noneMatch(node -> node.wasDamaged(entry.path()))
                 && emptyings.stream().noneMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());

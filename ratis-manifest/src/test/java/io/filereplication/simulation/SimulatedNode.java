@@ -52,6 +52,7 @@ final class SimulatedNode {
     private boolean picky;
     private long maxFreeBytes = Long.MAX_VALUE;
     private long storageFaults;
+    private boolean wasMoved;
     private boolean wasFull;
     private long losesUntil;
     private boolean closing;
@@ -175,6 +176,7 @@ final class SimulatedNode {
         }
         if (filesWillBeMoved) {
             filesWillBeMoved = false;
+            wasMoved = true;
             disk.moveToAnotherDisk();
             haveVerified(FaultKind.FILES_MOVED);
             unrecorded.addAll(injured); // as in rot
@@ -617,6 +619,11 @@ final class SimulatedNode {
     }
 
     /** How often its disk has failed, which leaves in doubt the partial files. */
+    /** True if the files were ever moved to another disk. */
+    boolean wasMoved() {
+        return wasMoved;
+    }
+
     long storageFaults() {
         return storageFaults;
     }

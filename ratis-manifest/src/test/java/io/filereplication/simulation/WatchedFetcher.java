@@ -9,6 +9,7 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.WriteQuorum;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
@@ -120,13 +121,16 @@ final class WatchedFetcher implements Fetcher {
     }
 
     /** {@code resolver}, with a look at the order in which it names the peers. */
-    PeerResolver watching(PeerResolver resolver) {
+    PeerResolver watching(PeerResolver resolver, PeerHealth health) {
         return (origin, path) -> {
             if (life.isPaused()) {
                 node.world().checks().violated(node, "it begins to pull " + path + " although pulling is paused");
             }
             List<NodeId> named = resolver.candidates(origin, path);
-            boolean better = named.stream().anyMatch(peer -> !doubtful.contains(peer));
+            // The probes of relays also find peers that cannot be reached, and pass no watch.
+            boolean better = named.stream()
+                    .anyMatch(peer ->
+                            !doubtful.contains(peer) && health.condition(peer) != PeerHealth.Condition.UNREACHABLE);
             if (better && isInTrouble(named.get(0))) {
                 node.world()
                         .checks()

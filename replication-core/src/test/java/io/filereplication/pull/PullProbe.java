@@ -55,9 +55,10 @@ public final class PullProbe {
         return states;
     }
 
-    /** Returns the number of pulls of registered files, in any state. */
+    /** Returns the number of pulls of registered files, except those that wait for the rest of their change, whose size no setting limits. */
     public int size() {
-        return all().size();
+        return (int)
+                all().stream().filter(pull -> of(pull) != State.AWAITS_CHANGE).count();
     }
 
     /**
