@@ -91,9 +91,11 @@ public record FetchItem(
         } catch (StorageException e) {
             return new FetchOutcome.NotStored(e, offset() - begun);
         }
+        // Another peer may have sent a wrong beginning, so this peer must send the whole file before it is blamed.
+        Kind ifWrong = begun > 0 ? Kind.BAD_OFFSET : Kind.CHECKSUM_MISMATCH;
         return entry.hasContent(hasher.digestSoFar(), offset())
                 ? new FetchOutcome.Received(offset() - begun)
-                : failed(Kind.CHECKSUM_MISMATCH, "the bytes have another SHA-256", begun);
+                : failed(ifWrong, "the bytes have another SHA-256", begun);
     }
 
     private FetchOutcome failed(Kind kind, String reason, long begun) {

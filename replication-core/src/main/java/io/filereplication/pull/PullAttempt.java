@@ -369,7 +369,10 @@ final class PullAttempt {
         } else {
             discardPartial();
         }
-        sentBadBytes.add(peer);
+        if (!sentBadBytes.add(peer)) {
+            // The others may have a good copy by now. Otherwise this peer would end every later attempt.
+            sentBadBytes.retainAll(Set.of(peer));
+        }
         end(Verdict.FAILED, peer + " sent corrupt bytes");
         parts.peers().fetcher().reportMismatch(peer, entry);
     }

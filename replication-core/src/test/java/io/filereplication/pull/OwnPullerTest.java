@@ -84,6 +84,31 @@ class OwnPullerTest {
     }
 
     @Test
+    void aWrongBeginningFromOnePeerIsNotBlamedOnThePeerThatContinuesIt() throws Exception {
+        sent.put(A, new byte[MIB + 50]);
+        sent.put(B, content);
+
+        try (Puller puller = pull()) {
+            assertThat(fetches)
+                    .containsExactly(
+                            "a from 0: UNREACHABLE", "b from " + MIB + ": BAD_OFFSET", "b from 0: " + content.length);
+            assertThat(root.resolve(PATH.value())).hasBinaryContent(content);
+        }
+    }
+
+    @Test
+    void aPeerIsAskedAgainAfterAllHaveSentWrongBytes() throws Exception {
+        sent.put(A, new byte[content.length]);
+        sent.put(B, new byte[content.length]);
+
+        try (Puller puller = pull()) {
+            sent.put(B, content);
+            scheduler.advance(Duration.ofMinutes(30));
+            assertThat(root.resolve(PATH.value())).hasBinaryContent(content);
+        }
+    }
+
+    @Test
     void wrongBytesAreNeverPublished() throws Exception {
         sent.put(A, new byte[content.length]);
         sent.put(B, new byte[content.length]);
