@@ -170,7 +170,7 @@ final class KeptRestore {
 
     private static CommandFailure registered(FileEntry present, String wayOut) {
         return ExitCode.REFUSED.because(present.path() + " is registered at log position " + present.lsn()
-                + ". Nothing was done: " + wayOut + ", or leave it out");
+                + ". Nothing was done: " + wayOut + ", or leave out this path");
     }
 
     private void report() throws CommandFailure {

@@ -253,7 +253,7 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
             if (present != null) {
                 throw ExitCode.REFUSED.because(
                         path + " is registered at log position " + present.lsn() + ". Nothing was done: "
-                                + (last == null ? "delete it first" : "add --replace") + ", or leave it out");
+                                + (last == null ? "delete it first" : "add --replace") + ", or leave out this path");
             }
             boolean isOnItsWay = last == null && group.members().here(path).held() != null;
             if (!isOnItsWay || deadline.isOver()) {
