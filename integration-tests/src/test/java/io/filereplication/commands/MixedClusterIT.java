@@ -179,7 +179,9 @@ class MixedClusterIT {
     void eachBuildStartsOnTheFilesOfAKilledNodeOfTheOther() throws Exception {
         entriesBehindSnapshot = 200_000;
         try (Commands running = commands) {
-            assumeThat(hasTrash()).isTrue();
+            assumeThat(released.getFileName().toString())
+                    .as("mv came with 0.3.0")
+                    .doesNotContain("41f6ac2", "4bd12410");
             start("n1", present);
             start("n2", present);
             start("n3", released);
@@ -213,9 +215,13 @@ class MixedClusterIT {
                 }
                 running.awaitText("n2", in + "replaced", "new");
                 assertThat(running.published("n2", in + "moves")).doesNotExist();
-                assertThat(running.on("n2", "restore", "--list", in).succeeds().out())
-                        .contains(in + "replaced")
-                        .doesNotContain(in + "moves", in + "moved", in + "stays");
+                if (hasTrash()) {
+                    assertThat(running.on("n2", "restore", "--list", in)
+                                    .succeeds()
+                                    .out())
+                            .contains(in + "replaced")
+                            .doesNotContain(in + "moves", in + "moved", in + "stays");
+                }
                 running.on("n2", "verify").succeeds();
             }
         }
