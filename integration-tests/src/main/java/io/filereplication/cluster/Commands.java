@@ -206,7 +206,8 @@ public final class Commands implements AutoCloseable {
         return command;
     }
 
-    private List<String> java() {
+    /** The program {@code java} with the options for the jar in use. The caller may add more. */
+    public List<String> java() {
         List<String> command = new ArrayList<>();
         command.add(Jvm.java().toString());
         if (jar.equals(built)) {
