@@ -374,7 +374,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 // A rollout may take days.
                 boolean isSoon =
                         !mayWrite() && isStarting() && withoutManifest().isEmpty();
-                host.time().executeAfter(isSoon ? START_INTERVAL : INTERVAL, this);
+                host.time().executeAgain(isSoon ? START_INTERVAL : INTERVAL, this);
             }
         }
 

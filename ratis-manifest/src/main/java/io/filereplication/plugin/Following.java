@@ -152,7 +152,7 @@ final class Following {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } finally {
-            time.executeAfter(INTERVAL, this::poll);
+            time.executeAgain(INTERVAL, this::poll);
         }
     }
 

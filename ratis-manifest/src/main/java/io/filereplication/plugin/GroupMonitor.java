@@ -67,7 +67,7 @@ record GroupMonitor(
                     .filter(logged::add)
                     .forEach(problem -> context.log().warn(LOG, "{}", problem));
         } finally {
-            polling.executeAfter(INTERVAL, () -> poll(logged));
+            polling.executeAgain(INTERVAL, () -> poll(logged));
         }
     }
 
@@ -103,7 +103,7 @@ record GroupMonitor(
         try {
             disks.probe();
         } finally {
-            polling.executeAfter(NodeHealth.PROBE_INTERVAL, this::pollDisks);
+            polling.executeAgain(NodeHealth.PROBE_INTERVAL, this::pollDisks);
         }
     }
 }

@@ -115,7 +115,7 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     /** Finds changes that nobody reports: the log continues without the download, this member has caught up, a snapshot was written in the background. */
     private void poll() {
         Opened now = opened();
-        now.parts().scheduler().executeAfter(POLL_INTERVAL, this::poll);
+        now.parts().scheduler().executeAgain(POLL_INTERVAL, this::poll);
         RaftServer.Division division = division(now.server());
         if (division != null) {
             now.notifications().dropObsoleteDownload(division.getRaftLog());

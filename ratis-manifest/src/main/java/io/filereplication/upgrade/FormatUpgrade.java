@@ -84,7 +84,7 @@ public final class FormatUpgrade {
 
     /** Calls {@link #poll} every few seconds, until {@code scheduler} is closed. */
     public void start(BooleanSupplier isLeader, Scheduler scheduler) {
-        scheduler.executeAfter(Duration.ofSeconds(5), () -> {
+        scheduler.executeAgain(Duration.ofSeconds(5), () -> {
             try {
                 poll(isLeader.getAsBoolean());
             } catch (IOException | RuntimeException e) {

@@ -53,6 +53,11 @@ public interface Scheduler extends Ticker, AutoCloseable {
         return schedule(delay, () -> executeSoon(task));
     }
 
+    /** Like {@link #executeAfter}, for the next run of a periodic check. The check may run up to 125 ms earlier or later, together with others. */
+    default void executeAgain(Duration interval, Runnable check) {
+        executeAfter(interval, check);
+    }
+
     /** Blocks the calling worker for {@code duration}. A simulation runs other tasks in the meantime. */
     void sleep(Duration duration) throws InterruptedException;
 

@@ -27,6 +27,7 @@ public final class ThreadScheduler implements Scheduler {
     /** Maximum time that {@link #close()} waits for the threads. */
     public static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
+    private static final long TICK_NANOS = 250_000_000;
     private static final Logger LOG = LoggerFactory.getLogger(ThreadScheduler.class);
 
     private final SharedThreads threads;
@@ -76,6 +77,17 @@ public final class ThreadScheduler implements Scheduler {
                 () -> dueTasks.execute(timed), Math.max(0, delay.toNanos()), TimeUnit.NANOSECONDS);
         pending.add(timed);
         return timed;
+    }
+
+    /** Waking a thread costs more than most checks, so those of all groups run at the same few moments of each second. */
+    @Override
+    public void executeAgain(Duration interval, Runnable check) {
+        executeAfter(aligned(interval, nanoTime()), check);
+    }
+
+    static Duration aligned(Duration interval, long nowNanos) {
+        long shift = TICK_NANOS / 2 - Math.floorMod(nowNanos + interval.toNanos() + TICK_NANOS / 2, TICK_NANOS);
+        return interval.toNanos() < TICK_NANOS ? interval : interval.plusNanos(shift);
     }
 
     private final class Timed implements Runnable, Cancellable {

@@ -197,6 +197,16 @@ class ThreadSchedulerTest {
     }
 
     @Test
+    void periodicChecksMoveToTheNearestQuarterOfASecondUnlessTheyAreFrequent() {
+        Duration second = Duration.ofSeconds(1);
+
+        assertThat(ThreadScheduler.aligned(second, 10_000_000)).hasMillis(990);
+        assertThat(ThreadScheduler.aligned(second, 240_000_000)).hasMillis(1_010);
+        assertThat(ThreadScheduler.aligned(second, -260_000_000)).hasMillis(1_010);
+        assertThat(ThreadScheduler.aligned(Duration.ofMillis(50), 10_000_000)).hasMillis(50);
+    }
+
+    @Test
     void refusesToHaveNoWorker() {
         assertThatThrownBy(() -> new ThreadScheduler("none", 0)).hasMessageContaining("0");
     }
