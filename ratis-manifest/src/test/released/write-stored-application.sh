@@ -3,6 +3,7 @@
 # StoredDataTest. docs/internals/releases.md has the command.
 #   write-stored-application.sh JAR ARCHIVE
 # Both groups have snapshots and an open log segment. The file group has published files, and a replaced and a deleted one in the trash.
+# n1 also has a further group with one file.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
@@ -15,9 +16,14 @@ java -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$jar" "$source" "$work"
 
 for node in n1 n2 n3; do
     for lock in $node/raft/*/in_use.lock; do printf 1@%s $node > "$lock"; done # in place of this machine's name
-    [ "$(find $node/raft -name 'log_inprogress_*' | wc -l)" = 2 ]
-    [ "$(find $node/raft -path '*/sm/snapshot.*' -printf '%h\n' | sort -u | wc -l)" = 2 ]
+    find $node -name control.socket -delete
+    find $node -name control.properties -exec sed -i "s|$work|/stored|g" {} + # as if the directories had moved since the last start
+    [ "$(find $node/raft -name 'log_inprogress_*' | wc -l)" -ge 2 ]
+    [ -n "$(find $node/raft -name file-group)" ]
+    [ -n "$(find $node -maxdepth 1 -name 'group-*')" ]
+    [ "$(find $node/raft -path '*/sm/snapshot.*' -printf '%h\n' | sort -u | wc -l)" -ge 2 ]
 done
+[ -n "$(find n1/groups -name further.txt)" ]
 [ -z "$(grep -rlF "$work" n1 n2 n3)" ] # no path of this machine
 tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 | gzip -9 > "$archive"
 ls -l "$archive"

@@ -5,13 +5,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
-import io.filereplication.plugin.FileReplicationPlugin;
-import io.filereplication.plugin.GroupSettings;
+import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.nio.channels.Channels;
+import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -25,9 +25,10 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
-import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -35,7 +36,6 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.FileInfo;
 import org.apache.ratis.server.storage.RaftStorage;
@@ -48,7 +48,7 @@ import org.apache.ratis.util.TimeDuration;
 /**
  * One of three servers of an application that keeps a list of notes in its own Raft group, and has a file group beside it. {@code
  * write-stored-application.sh} runs this source with a released jar, so it may use only that release's API. {@link StoredDataTest} runs it
- * with the present build.
+ * with the present build. Release 0.4.0 wrote the same directories with the plugin, and had no further group.
  */
 final class StoredApplication implements AutoCloseable {
     static final List<String> IDS = List.of("n1", "n2", "n3");
@@ -61,16 +61,17 @@ final class StoredApplication implements AutoCloseable {
                             .setDataStreamAddress(host(id) + ":22302")
                             .build())
                     .toList());
+    /** A further group, which only n1 has. */
+    static final RaftGroupId FURTHER = RaftGroupId.valueOf(new UUID(41, 2));
+
     static final String LARGE = "a large file\n".repeat(200_000);
     static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
 
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
     private final RaftProperties properties = new RaftProperties();
-    private final Parameters parameters = new Parameters();
     private final Notes notes = new Notes();
-    private final FileReplicationPlugin plugin;
-    private final RaftServer server;
+    private final FileReplicationServer server;
 
     /** Starts the server {@code id}, whose directory is below {@code home}. */
     StoredApplication(Path home, String id) throws Exception {
@@ -78,37 +79,24 @@ final class StoredApplication implements AutoCloseable {
                 "raft.server.storage.dir", home.resolve(id).resolve("raft").toString());
         properties.set("raft.grpc.server.host", host(id));
         properties.set("raft.grpc.server.port", "22301");
-        properties.set("raft.datastream.type", "NETTY");
-        properties.set("raft.netty.dataStream.host", host(id));
-        properties.set("raft.netty.dataStream.port", "22302");
         properties.set("raft.server.rpc.timeout.min", "1s");
         properties.set("raft.server.rpc.timeout.max", "2s");
         properties.set("raft.server.log.preallocated.size", "64KB");
         properties.set("raft.server.snapshot.auto.trigger.enabled", "true");
         properties.set("raft.server.snapshot.auto.trigger.threshold", "8");
         properties.set("raft.server.snapshot.retention.file.num", "2");
-        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
         // Otherwise the stored trash would expire after a day.
         properties.set("file.replication.trash.time", "36500day");
-        RaftPeer self = GROUP.getPeer(RaftPeerId.valueOf(id));
-        plugin = FileReplicationPlugin.newBuilder()
-                .setServerId(self.getId())
-                .setProperties(properties)
-                .setParameters(parameters)
-                .setSecrets(ClusterSecrets.of("stored", "a secret that only this test has!".getBytes(UTF_8)))
-                .addGroupBeside(
-                        GroupSettings.of(GROUP.getGroupId(), home.resolve(id).resolve("files")))
-                .build();
-        server = RaftServer.newBuilder()
-                .setServerId(self.getId())
+        server = FileReplicationServer.newBuilder()
+                .setServerId(RaftPeerId.valueOf(id))
                 .setGroup(GROUP)
                 .setProperties(properties)
-                .setParameters(parameters)
-                .setStateMachineRegistry(plugin.registry(group -> group.equals(GROUP.getGroupId()) ? notes : null))
-                .setOption(RaftStorage.StartupOption.RECOVER)
+                .setStateMachineRegistry(group -> group.equals(GROUP.getGroupId()) ? notes : new BaseStateMachine())
+                .setFiles(home.resolve(id), 22302)
+                .configurePlugin(plugin -> plugin.setSecrets(
+                        ClusterSecrets.of("stored", "a secret that only this test has!".getBytes(UTF_8))))
                 .build();
         server.start();
-        plugin.start(server);
     }
 
     private static String host(String id) {
@@ -131,6 +119,7 @@ final class StoredApplication implements AutoCloseable {
         for (String id : IDS) {
             all.add(new StoredApplication(home, id));
         }
+        all.get(0).addFurtherGroup();
         all.get(0).put("large.bin", LARGE, HOT);
         all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
         all.get(2).put("deleted.txt", "a deleted file", HOT);
@@ -156,6 +145,14 @@ final class StoredApplication implements AutoCloseable {
         }
     }
 
+    private void addFurtherGroup() throws Exception {
+        RaftPeerId id = server.server().getId();
+        server.server()
+                .groupManagement(GroupManagementRequest.newAdd(
+                        ClientId.randomId(), id, 1, RaftGroup.valueOf(FURTHER, GROUP.getPeer(id)), true));
+        furtherFiles().put(FilePath.of("further.txt"), source("a further file"), Attributes.NONE);
+    }
+
     private static long trashed(Path node) throws IOException {
         try (Stream<Path> files = Files.walk(node.resolve("files/.filereplication/trash"))) {
             return files.filter(file -> file.getFileName().toString().contains("-"))
@@ -174,18 +171,23 @@ final class StoredApplication implements AutoCloseable {
     }
 
     ReplicatedGroup group() {
-        return plugin.group(GROUP.getGroupId());
+        return server.group(GROUP.getGroupId());
     }
 
     FileReplication files() {
         return group().files();
     }
 
+    FileReplication furtherFiles() {
+        return server.files(FURTHER);
+    }
+
     void put(String path, String content, Attributes attributes) throws Exception {
-        files().put(
-                        FilePath.of(path),
-                        Channels.newChannel(new ByteArrayInputStream(content.getBytes(UTF_8))),
-                        attributes);
+        files().put(FilePath.of(path), source(content), attributes);
+    }
+
+    private static ReadableByteChannel source(String content) {
+        return Channels.newChannel(new ByteArrayInputStream(content.getBytes(UTF_8)));
     }
 
     /** Appends a note through the leader of the application's group. */
@@ -193,7 +195,6 @@ final class StoredApplication implements AutoCloseable {
         try (RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(GROUP)
                 .setProperties(properties)
-                .setParameters(parameters)
                 .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
                         600, TimeDuration.valueOf(200, TimeUnit.MILLISECONDS)))
                 .build()) {
@@ -209,8 +210,7 @@ final class StoredApplication implements AutoCloseable {
     }
 
     @Override
-    public void close() throws IOException {
-        plugin.close();
+    public void close() {
         server.close();
     }
 

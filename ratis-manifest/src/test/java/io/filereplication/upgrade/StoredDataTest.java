@@ -135,6 +135,13 @@ class StoredDataTest {
                         .extracting(old -> old.entry().path().toString())
                         .containsExactlyInAnyOrder("deleted.txt", "replaced.txt");
             }
+            if (!archive.getFileName().toString().startsWith("application-0.4.")) {
+                n1.furtherFiles()
+                        .awaitLocal(FilePath.of("further.txt"), TIMEOUT)
+                        .get();
+                assertThat(home.resolve("n1/groups/" + StoredApplication.FURTHER.getUuid() + "/files/further.txt"))
+                        .hasContent("a further file");
+            }
 
             try (FileChange change = n2.files().change()) {
                 for (DeletedFile old : n2.files().versions("")) {
