@@ -3,7 +3,8 @@
 #   write-stored-data.sh JAR ARCHIVE
 # The archive has published, replaced, deleted, foreign and half received files, a file that was never registered, several writer
 # sessions, two snapshots with their lists, an open log segment, a node that made its own id, S3 objects and markers, a completed
-# and an unfinished multipart upload, a backup, a backup of a prefix, a trash, and a put from a stream that was being forwarded.
+# and an unfinished multipart upload, a backup, a backup of a prefix, a trash, a put from a stream that was being forwarded,
+# the ids of the storage roots, and published files with a second name in kept/.
 # Needs gcc and curl.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
@@ -180,11 +181,13 @@ for node in n1 n2 n3; do
     find $node/raft -path '*/sm/snapshot.*_*' ! -name '*.md5' | wc -l | grep -qx '[23]' # a third one stays until the next log entry
     [ -n "$(find $node/raft -path '*/.filereplication/lists/*')" ]
     [ -n "$(find $node/raft -name 'log_inprogress_*')" ]
+    cmp $node/files/.filereplication/root-id $node/raft/*/root-id
     [ -z "$(find $node/raft -name 'log_1-*')" ] # so the snapshots are needed
 done
 [ -n "$(find n2 -name 'foreign-*')" ]
 [ -n "$(find n2/files -path '*/trash/*/list')" ]
 has_prefetch
+[ -n "$(find n2/files/.filereplication/kept -samefile n2/files/last.txt)" ]
 [ -n "$(find n3/raft -name node-id)" ]
 grep -q deleted/large deleted.json
 grep -q deleted/small deleted.json
