@@ -96,7 +96,7 @@ public final class Trash {
     /** Files that {@link #dropRestored} deletes. */
     private final Queue<Restored> restored = new ConcurrentLinkedQueue<>();
 
-    /** Directories that have lost a file since their summary was made. */
+    /** Directories that have lost a file since their last fsync and summary. After a power loss, that file could be back. */
     private final Set<Long> outdated = ConcurrentHashMap.newKeySet();
 
     /** Directories whose list could not be read at the start. */
@@ -483,7 +483,7 @@ public final class Trash {
                 for (Place place : places(file.entry())) {
                     // Without hard links, a restore has renamed the file, and only the summary is outdated.
                     if (place.number() <= file.lastNumber()
-                            && (outdated.remove(place.number()) || disk.mayBeFile(place.onDisk()))) {
+                            && (outdated.contains(place.number()) || disk.mayBeFile(place.onDisk()))) {
                         names.computeIfAbsent(place.number(), number -> new HashSet<>())
                                 .add(place.name());
                     }
@@ -537,13 +537,14 @@ public final class Trash {
                     isComplete = false;
                 }
             }
-            if (staying.size() < files.size()) {
+            if (outdated.remove(number) || staying.size() < files.size()) {
                 disk.sync(TrashBatch.directory(number));
             }
             staying.sort(TrashListing.BY_PATH);
             update(number, staying);
             return isComplete;
         } catch (StorageException e) {
+            outdated.add(number);
             log.failure(LOG, "cannot delete files in {}; will retry", TrashBatch.directory(number), e);
             return false;
         }

@@ -609,6 +609,24 @@ final class TrashTest {
         assertThat(disk.list(Names.KEPT)).isEmpty();
     }
 
+    /** Without hard links, a restore renames the file, so the emptying finds nothing to delete in that directory. */
+    @Test
+    void aFileThatAFailedRestoreHasMovedStaysEmptiedAfterAPowerLoss() throws Exception {
+        disk.refuseLinks();
+        lose("a", SMALL);
+        lose("b", SMALL);
+        settle();
+        store.keepDeleted(store.deleted("a").findFirst().orElseThrow()).close();
+
+        var unused = store.emptyTrash("a", Duration.ZERO);
+        settle();
+        assertThat(store.emptyTrash("a", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 0));
+        disk = disk.losePower();
+        start();
+
+        assertThat(listed()).containsExactly("b");
+    }
+
     @Test
     void aDamagedListStopsNoStartAndItsFilesGoWithTheWholeTrash() throws Exception {
         lose("a", SMALL);
