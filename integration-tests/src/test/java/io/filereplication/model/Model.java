@@ -44,6 +44,8 @@ final class Model {
         File file;
         /** The node may notice the damage at any time, and then repairs or drops the copy. */
         boolean mayBeDamaged;
+        /** A repeated put has left a second copy in {@code kept/}, which may be damaged. That one enters the trash in place of this copy. */
+        boolean mayHaveDamagedTwin;
         /** The copy need not be in the trash, now or after it has lost its path. */
         boolean isOptional;
         /** The path had this content with other attributes, while the node was stopped or did not want it. */
@@ -187,6 +189,7 @@ final class Model {
                 if (copy.mayBeDamaged) {
                     damaged.add(copy.file.content());
                 }
+                copy.mayBeDamaged |= copy.mayHaveDamagedTwin;
                 if (!moved.contains(copy.path) || !copy.isSure()) {
                     Predicate<Copy> isSame = old -> old.is(copy.path, copy.file);
                     copy.duplicates = trash.stream()

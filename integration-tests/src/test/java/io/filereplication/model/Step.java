@@ -451,7 +451,12 @@ sealed interface Step {
         public Expectation expect(Model model) {
             Node victim = model.node(node);
             return content != Content.EMPTY && victim.trash.stream().anyMatch(copy -> copy.file.content() == content)
-                    ? Expectation.done(() -> damageTrash(victim, content))
+                    ? Expectation.done(() -> {
+                        damageTrash(victim, content);
+                        victim.published
+                                .values()
+                                .forEach(copy -> copy.mayHaveDamagedTwin |= copy.file.content() == content);
+                    })
                     : Expectation.SKIPPED;
         }
 
