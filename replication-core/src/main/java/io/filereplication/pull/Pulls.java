@@ -340,7 +340,8 @@ final class Pulls {
             isWorkerComing = true;
             owner.work(() -> run(owner.call(this::takeNext)));
         }
-        if (!publishing.isBusy() && changes.mayPublish(!awaitingSwitch.isEmpty())) {
+        // During the replay, a put can bring the bytes that a doubtful file waits for, but their entry may be outdated.
+        if (life != Life.REPLAYING && !publishing.isBusy() && changes.mayPublish(!awaitingSwitch.isEmpty())) {
             publishing.start(this::publish);
         }
         members.startWork();

@@ -13,6 +13,8 @@ import io.filereplication.Lsn;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.store.PendingFile;
+import io.filereplication.store.StoreFixture;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -399,6 +401,23 @@ class PullerLossTest {
         node.assertHere(newer);
         assertThat(node.fetcher.asked).isEmpty();
         assertThat(node.puller.fullyCaughtUp()).isTrue();
+    }
+
+    @Test
+    void aPutDuringTheReplayDoesNotPublishAnOutdatedEntry() throws StorageException {
+        node.files.has(FakeManifest.entry(PATH, NEW, A, new Lsn(5, 0)), NEW);
+        node = node.beforeReplay(settings -> settings);
+        node.manifest.register(PATH, OLD, A);
+        node.puller.start();
+        node.puller.verifySoon(node.manifest.get(PATH));
+        node.advance(Duration.ofSeconds(1));
+
+        try (PendingFile put = StoreFixture.put(node.files.files(), PATH.value(), OLD)) {
+            put.sync();
+            node.advance(Duration.ofSeconds(1));
+        }
+
+        assertThat(node.files.read(PATH)).isEqualTo(NEW);
     }
 
     /** The Raft directory was restored from a backup that is older than the files. */

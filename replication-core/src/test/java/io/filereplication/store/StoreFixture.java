@@ -162,7 +162,7 @@ public final class StoreFixture {
         return entry;
     }
 
-    static PendingFile put(LocalFiles files, String path, byte[] content) throws StorageException {
+    public static PendingFile put(LocalFiles files, String path, byte[] content) throws StorageException {
         try (PutFile put = files.beginPut(FilePath.of(path), content.length)) {
             put.write(ByteBuffer.wrap(content, 0, content.length / 2));
             put.write(ByteBuffer.wrap(content, content.length / 2, content.length - content.length / 2));
