@@ -150,6 +150,12 @@ public final class Chain {
                 .thenComparing(Comparator.naturalOrder());
     }
 
+    boolean isAtAnotherSite(NodeId peer) {
+        Map<String, String> siteOf = sites;
+        String own = siteOf.get(self.value());
+        return own != null && !own.equals(siteOf.getOrDefault(peer.value(), own));
+    }
+
     /** Returns true if {@code peer} comes after this node in the chain of {@code origin}, and so may wait for this node. */
     public boolean feeds(NodeId peer, NodeId origin) {
         return orderFrom(origin).compare(self, peer) < 0;

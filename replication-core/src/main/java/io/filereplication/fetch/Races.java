@@ -37,6 +37,8 @@ public final class Races {
     private static final long MIN_RETURN_BYTES = 16 * CHUNK;
     /** One of so many probes goes to a rival beyond the nearest. Only slow relays in a row need that, and a race with the origin delays all. */
     private static final int FAR_PROBE_INTERVAL = 8;
+    /** A rival at another site is usually ahead, and its race crosses the scarce link. So it waits for this many reviews, unless the source slows down. */
+    private static final int OTHER_SITE_REVIEWS = 8;
     /**
      * A relay that has never sent a chunk gets this many reviews without a race. A race halves its rate, and on a slow link the first chunk
      * would then look like silence, because {@link SilenceLimit} has no measurement yet.
@@ -81,6 +83,8 @@ public final class Races {
         long racePause = FIRST_PAUSE;
         /** The number of rivals that were probed. Selects the next one. */
         int rivals;
+
+        int reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
 
         /** The largest file that the peer has relayed since the last lost race. A race for a small file uses it, to need fewer requests. */
         @Nullable
@@ -226,6 +230,7 @@ public final class Races {
                     link.nextRace = ticker.nanoTime();
                     link.racePause = FIRST_PAUSE;
                     link.rivals = 0;
+                    link.reviewsUntilOtherSite = 0;
                 }
                 link.bestBytes = Math.max(link.bestBytes, bytes);
                 if (bytes >= FAST_BYTES) {
@@ -274,9 +279,10 @@ public final class Races {
             if (chain.isOriginUsable(entry)) {
                 above.add(origin);
             }
-            if (above.size() == 1) {
+            if (above.size() == 1 || (chain.isAtAnotherSite(above.get(1)) && --link.reviewsUntilOtherSite > 0)) {
                 return null;
             }
+            link.reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
             int probes = ++link.rivals;
             int farRivals = above.size() - 2;
             int distance = farRivals > 0 && probes % FAR_PROBE_INTERVAL == 0

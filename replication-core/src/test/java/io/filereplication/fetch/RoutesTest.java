@@ -205,6 +205,23 @@ final class RoutesTest {
     }
 
     @Test
+    void aRivalAtAnotherSiteIsRacedRarelyUnlessTheRelaySlowsDown() {
+        routes.chain().arrange(Map.of("n1", "a", "n2", "a", "n3", "a", "n4", "b", "n5", "b"), any -> true);
+        Leg leg = begin(file, id("n4"), 0, 0);
+        List<Integer> races = new ArrayList<>();
+        for (int second = 1; second <= 50; second++) {
+            leg.received(10 * MIB);
+            if (!review(leg, 2 * MIB).isEmpty()) {
+                races.add(second);
+            }
+        }
+        assertThat(races).containsExactly(8, 19, 34);
+
+        review(leg, 0);
+        assertThat(leg.hasBetterSource()).isTrue();
+    }
+
+    @Test
     void aRelayThatStallsIsRacedAtTheNextReview() {
         Leg leg = begin(file, id("n4"), 0, 0);
         leg.received(10 * MIB);
