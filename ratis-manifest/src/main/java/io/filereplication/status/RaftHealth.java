@@ -147,12 +147,16 @@ public final class RaftHealth {
         Duration silence = silence();
         return silence.compareTo(MAX_LEADERLESS) < 0
                 ? Optional.empty()
-                : found(noLeader("for " + silence.toSeconds() + " s").with("seconds", silence.toSeconds()), false);
+                : found(
+                        noLeader("for " + silence.toSeconds() + " s", division).with("seconds", silence.toSeconds()),
+                        false);
     }
 
-    static io.filereplication.Problem noLeader(String when) {
-        return Code.NO_LEADER.problem("No leader " + when
-                + ": check that a majority of the members is running, and that this node can reach them");
+    static io.filereplication.Problem noLeader(String when, RaftServer.Division division) {
+        String advice = division.getRaftConf().getCurrentPeers().isEmpty()
+                ? "this node is not in a group yet. Unless it is joining by itself, add it on a member (changeMembers().add)"
+                : "check that a majority of the members is running, and that this node can reach them";
+        return Code.NO_LEADER.problem("No leader " + when + ": " + advice);
     }
 
     private static Optional<Problem> needsRestart(String sentence) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Function;
 import org.apache.ratis.proto.RaftProtos.FollowerInfoProto;
@@ -12,8 +13,10 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.DivisionInfo;
+import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
@@ -37,9 +40,12 @@ class RaftHealthTest {
                     .build();
         default -> throw new UnsupportedOperationException(method);
     });
+    private List<RaftPeer> voters = List.of(RaftPeer.newBuilder().setId("n2").build());
+    private final RaftConfiguration configuration = fake(RaftConfiguration.class, method -> voters);
     private final RaftServer server = fake(RaftServer.class, method -> switch (method) {
         case "getLifeCycleState" -> LifeCycle.State.RUNNING;
-        case "getDivision" -> fake(RaftServer.Division.class, ofDivision -> info);
+        case "getDivision" ->
+            fake(RaftServer.Division.class, ofDivision -> ofDivision.equals("getRaftConf") ? configuration : info);
         default -> throw new UnsupportedOperationException(method);
     });
     private final RaftHealth health =
@@ -74,11 +80,22 @@ class RaftHealthTest {
         leader = null;
         pass(10);
         assertThat(health.problem()).hasValueSatisfying(problem -> {
-            assertThat(problem.sentence()).startsWith("No leader for 10 s");
+            assertThat(problem.sentence()).startsWith("No leader for 10 s: check that a majority");
             assertThat(problem.needsRestart()).isFalse();
         });
         leader = "n2";
         assertThat(health.problem()).isEmpty();
+    }
+
+    @Test
+    void aNodeThatWaitsToBeAddedIsNotAdvisedToLookForAMajority() {
+        voters = List.of();
+        leader = null;
+        pass(10);
+
+        assertThat(health.problem().orElseThrow().sentence())
+                .contains("add it on a member")
+                .doesNotContain("majority");
     }
 
     /** For example, the node hears of a leader that has been silent for longer than the last one. */

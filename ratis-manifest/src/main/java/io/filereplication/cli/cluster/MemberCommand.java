@@ -84,7 +84,7 @@ public final class MemberCommand {
             return run(
                     RequestProto.newBuilder().setRemoveMember(leave),
                     finding -> {},
-                    totals -> member + " is not a member" + voters(totals));
+                    totals -> "The group continues without " + member + voters(totals));
         }
     }
 
