@@ -258,9 +258,9 @@ final class ApplyLoop {
         lastInstall = manifest.appliedIndex();
         faults.felt(FaultKind.SNAPSHOT_INSTALLED, node);
         shown = log.stateAt(lastInstall);
+        world.promises().snapshotInstalled(node, heard, log.positionOf(lastInstall));
         heard = log.positionOf(lastInstall);
         world.checks().manifestMoved(node);
-        world.promises().snapshotInstalled();
         node.snapshotTaken(lastInstall);
         world.readers().compares(node);
     }

@@ -76,9 +76,22 @@ final class Promises {
     /** The last step at which a node has installed a snapshot. */
     private long installedAt = -1;
 
+    /** The changes that nodes have skipped with a snapshot. */
+    private final List<Skip> skips = new ArrayList<>();
+
     private int recorded;
 
-    private record Loss(FileEntry entry, long step, long nanos, boolean isReplaced, boolean isMoved) {}
+    /** {@code holders} had the bytes when the change at {@code position} was committed. */
+    private record Loss(
+            FileEntry entry,
+            int position,
+            long step,
+            long nanos,
+            boolean isReplaced,
+            boolean isMoved,
+            List<SimulatedNode> holders) {}
+
+    private record Skip(SimulatedNode node, int afterPosition, int lastPosition) {}
 
     /** One call of {@code emptyTrash}. */
     static final class Emptying {
@@ -166,7 +179,12 @@ final class Promises {
                             .anyMatch(put ->
                                     put.hasContentOf(old) && put.createdAt().equals(old.createdAt()));
                     boolean isReplaced = change.entries().containsKey(path);
-                    losses.put(nameOf(old), new Loss(old, kernel.steps(), kernel.now(), isReplaced, isMoved));
+                    List<SimulatedNode> holders = world.nodes().stream()
+                            .filter(node -> node.hasIntact(path, old.sha256()))
+                            .toList();
+                    losses.put(
+                            nameOf(old),
+                            new Loss(old, recorded, kernel.steps(), kernel.now(), isReplaced, isMoved, holders));
                 }
             }
         }
@@ -178,6 +196,7 @@ final class Promises {
         acknowledged.clear();
         committed.clear();
         losses.clear();
+        skips.clear();
         emptyings.clear();
     }
 
@@ -307,7 +326,8 @@ final class Promises {
         keptAt.put(node.id() + name, kernel.steps());
     }
 
-    void snapshotInstalled() {
+    void snapshotInstalled(SimulatedNode node, int afterPosition, int lastPosition) {
+        skips.add(new Skip(node, afterPosition, lastPosition));
         installedAt = kernel.steps();
     }
 
@@ -412,7 +432,7 @@ final class Promises {
                         lives.get(0),
                         loss.entry() + how + (wasPublished ? "" : " before any node had published it")
                                 + ", and is in no trash"
-                                + causeOf(loss, wasPublished));
+                                + causeOf(loss));
             }
         });
         for (int position = 1; position <= log.lastPosition() && !rejected.isEmpty(); position++) {
@@ -425,11 +445,27 @@ final class Promises {
         }
     }
 
-    private String causeOf(Loss loss, boolean wasPublished) {
-        if (hasTwin(loss.entry())) {
-            return ", because an equal file of the same age has another path";
-        }
-        return !wasPublished && installedAt > loss.step() ? ", because a node has skipped it with a snapshot" : "";
+    private String causeOf(Loss loss) {
+        return hasTwin(loss.entry()) ? ", because an equal file of the same age has another path" : "";
+    }
+
+    /** True if each holder has skipped both the put and the loss with one snapshot, and so never learns that its bytes were registered. */
+    private boolean isUnknownToAllHolders(Loss loss) {
+        int put = IntStream.range(1, loss.position())
+                .filter(position -> log.changeAt(position).registered().stream()
+                        .anyMatch(entry -> entry.version().equals(loss.entry().version())))
+                .findFirst()
+                .orElse(0);
+        List<SimulatedNode> holders = world.nodes().stream()
+                .filter(node -> loss.holders().contains(node)
+                        || keptAt.getOrDefault(node.id() + nameOf(loss.entry()), -1L) > loss.step())
+                .toList();
+        return !holders.isEmpty()
+                && holders.stream()
+                        .allMatch(holder -> skips.stream()
+                                .anyMatch(skip -> skip.node() == holder
+                                        && skip.afterPosition() < put
+                                        && skip.lastPosition() >= loss.position()));
     }
 
     /** The store recognizes a move by the content and the creation time. */
@@ -442,7 +478,7 @@ final class Promises {
                         && other.createdAt().equals(entry.createdAt()));
     }
 
-    /** Leaves out the documented reasons: the trash was emptied or too small, the file was moved or looks so after a snapshot, or a disk was damaged. */
+    /** Leaves out the documented reasons: the trash was emptied or too small, the file was moved or looks so after a snapshot, no holder knew it, or a disk was damaged. */
     private boolean mustBeRestorable(Loss loss) {
         FileEntry entry = loss.entry();
         FileEntry current = log.head().entries().get(entry.path());
@@ -450,6 +486,7 @@ final class Promises {
                 && (current == null || !current.hasContentOf(entry))
                 && !loss.isMoved()
                 && !(installedAt > loss.step() && hasTwin(entry))
+                && !isUnknownToAllHolders(loss)
                 && committed.get(entry.version()) > excusedUntil
                 && world.nodes().stream().noneMatch(node -> node.wasDamaged(entry.path()))
                 && emptyings.stream().noneMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());
