@@ -208,6 +208,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public void recordSkippedLosses() {
+        files.recordSkippedLosses();
+    }
+
+    @Override
     public void compared(List<FileEntry> gone, List<FileEntry> arrived) {
         files.compared(gone, arrived);
     }

@@ -332,7 +332,7 @@ final class Kernel {
 
     /** Ends a process: its tasks unwind, what has not begun is forgotten. The caller's own task goes on until its next step. */
     void end(SimulatedProcess process) {
-        process.end();
+        process.end(now());
         wakeAll();
     }
 
@@ -347,7 +347,7 @@ final class Kernel {
     /** Nothing of interest can follow: everything ends where it is. */
     void endAll() {
         over = true;
-        processes.forEach(SimulatedProcess::end);
+        processes.forEach(process -> process.end(now()));
         wakeAll();
     }
 

@@ -38,6 +38,9 @@ final class Promises {
     /** An interrupted caller may leave a change that has been sent to the log. Its bytes are no garbage for this long. */
     private static final long OPEN_OUTCOME_NANOS = 5_000_000_000L;
 
+    /** A node records the losses at once after a snapshot, but a slow disk needs seconds for each fsync. */
+    private static final long RECORDING_NANOS = 10_000_000_000L;
+
     private final World world;
     private final Kernel kernel;
     private final ReplicatedLog log;
@@ -45,6 +48,8 @@ final class Promises {
     private final Set<FileVersion> acknowledged = new HashSet<>();
     /** The step at which each version was committed. */
     private final Map<FileVersion, Long> committed = new HashMap<>();
+    /** The change that has registered each version, and the nodes that had its bytes then. */
+    private final Map<FileVersion, Put> puts = new HashMap<>();
     /** The last version of each content that has lost its path, by its name in {@code kept/}. */
     private final Map<String, Loss> losses = new TreeMap<>();
     /** The last step at which any node published a content, by that name. */
@@ -81,17 +86,16 @@ final class Promises {
 
     private int recorded;
 
-    /** {@code holders} had the bytes when the change at {@code position} was committed. */
-    private record Loss(
-            FileEntry entry,
-            int position,
-            long step,
-            long nanos,
-            boolean isReplaced,
-            boolean isMoved,
-            List<SimulatedNode> holders) {}
+    private record Put(int position, List<SimulatedNode> holders) {}
 
-    private record Skip(SimulatedNode node, int afterPosition, int lastPosition) {}
+    private record Loss(FileEntry entry, int position, long step, long nanos, boolean isReplaced, boolean isMoved) {}
+
+    private record Skip(SimulatedNode node, SimulatedProcess process, long nanos, int afterPosition, int lastPosition) {
+        /** True if the node has skipped both changes, or has stopped before it could record the loss that no replay will show again. */
+        boolean hides(int put, int loss) {
+            return lastPosition >= loss && (afterPosition < put || process.endedBefore(nanos + RECORDING_NANOS));
+        }
+    }
 
     /** One call of {@code emptyTrash}. */
     static final class Emptying {
@@ -171,7 +175,13 @@ final class Promises {
         while (recorded < log.lastPosition()) {
             SortedMap<FilePath, FileEntry> before = log.changeAt(recorded++).entries();
             ReplicatedLog.Change change = log.changeAt(recorded);
-            change.registered().forEach(entry -> committed.put(entry.version(), kernel.steps()));
+            for (FileEntry entry : change.registered()) {
+                committed.put(entry.version(), kernel.steps());
+                List<SimulatedNode> holders = world.nodes().stream()
+                        .filter(node -> node.hasIntact(entry.path(), entry.sha256()))
+                        .toList();
+                puts.putIfAbsent(entry.version(), new Put(recorded, holders));
+            }
             for (FilePath path : change.paths()) {
                 FileEntry old = before.get(path);
                 if (old != null) {
@@ -179,12 +189,7 @@ final class Promises {
                             .anyMatch(put ->
                                     put.hasContentOf(old) && put.createdAt().equals(old.createdAt()));
                     boolean isReplaced = change.entries().containsKey(path);
-                    List<SimulatedNode> holders = world.nodes().stream()
-                            .filter(node -> node.hasIntact(path, old.sha256()))
-                            .toList();
-                    losses.put(
-                            nameOf(old),
-                            new Loss(old, recorded, kernel.steps(), kernel.now(), isReplaced, isMoved, holders));
+                    losses.put(nameOf(old), new Loss(old, recorded, kernel.steps(), kernel.now(), isReplaced, isMoved));
                 }
             }
         }
@@ -195,6 +200,7 @@ final class Promises {
         recorded = 0;
         acknowledged.clear();
         committed.clear();
+        puts.clear();
         losses.clear();
         skips.clear();
         emptyings.clear();
@@ -327,7 +333,7 @@ final class Promises {
     }
 
     void snapshotInstalled(SimulatedNode node, int afterPosition, int lastPosition) {
-        skips.add(new Skip(node, afterPosition, lastPosition));
+        skips.add(new Skip(node, node.process(), kernel.now(), afterPosition, lastPosition));
         installedAt = kernel.steps();
     }
 
@@ -425,12 +431,10 @@ final class Promises {
         }
         losses.forEach((name, loss) -> {
             if (!restorable.contains(name) && mustBeRestorable(loss)) {
-                boolean wasPublished = published.getOrDefault(name, -1L)
-                        >= committed.get(loss.entry().version());
                 String how = loss.isReplaced() ? " was replaced" : " was deleted";
                 violated(
                         lives.get(0),
-                        loss.entry() + how + (wasPublished ? "" : " before any node had published it")
+                        loss.entry() + how + (wasPublished(loss) ? "" : " before any node had published it")
                                 + ", and is in no trash"
                                 + causeOf(loss));
             }
@@ -445,27 +449,24 @@ final class Promises {
         }
     }
 
+    private boolean wasPublished(Loss loss) {
+        return published.getOrDefault(nameOf(loss.entry()), -1L)
+                >= committed.get(loss.entry().version());
+    }
+
     private String causeOf(Loss loss) {
         return hasTwin(loss.entry()) ? ", because an equal file of the same age has another path" : "";
     }
 
-    /** True if each holder has skipped both the put and the loss with one snapshot, and so never learns that its bytes were registered. */
+    /** True if no node has published the version, and a snapshot hides its loss from each holder. */
     private boolean isUnknownToAllHolders(Loss loss) {
-        int put = IntStream.range(1, loss.position())
-                .filter(position -> log.changeAt(position).registered().stream()
-                        .anyMatch(entry -> entry.version().equals(loss.entry().version())))
-                .findFirst()
-                .orElse(0);
-        List<SimulatedNode> holders = world.nodes().stream()
-                .filter(node -> loss.holders().contains(node)
-                        || keptAt.getOrDefault(node.id() + nameOf(loss.entry()), -1L) > loss.step())
-                .toList();
-        return !holders.isEmpty()
-                && holders.stream()
+        Put put = puts.get(loss.entry().version());
+        return !wasPublished(loss)
+                && !put.holders().isEmpty()
+                && put.holders().stream()
                         .allMatch(holder -> skips.stream()
-                                .anyMatch(skip -> skip.node() == holder
-                                        && skip.afterPosition() < put
-                                        && skip.lastPosition() >= loss.position()));
+                                .anyMatch(
+                                        skip -> skip.node() == holder && skip.hides(put.position(), loss.position())));
     }
 
     /** The store recognizes a move by the content and the creation time. */

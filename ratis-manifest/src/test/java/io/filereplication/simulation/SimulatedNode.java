@@ -109,7 +109,7 @@ final class SimulatedNode {
         this.id = NodeId.of("n" + number);
         this.disk = world.variant().hasCallers() ? new MemoryDisk(1L << 30) : new MemoryDisk();
         this.process = world.kernel().process(id + " before its first start");
-        this.process.end();
+        this.process.end(0);
     }
 
     NodeId id() {

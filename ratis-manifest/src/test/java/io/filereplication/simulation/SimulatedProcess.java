@@ -4,6 +4,7 @@ package io.filereplication.simulation;
 final class SimulatedProcess {
     private final String name;
     private boolean ended;
+    private long endNanos = Long.MAX_VALUE;
     private boolean stopped;
     private int tasks;
 
@@ -25,8 +26,13 @@ final class SimulatedProcess {
     }
 
     /** From here on each of its tasks ends at its next step. */
-    void end() {
+    void end(long nowNanos) {
         ended = true;
+        endNanos = Math.min(endNanos, nowNanos);
+    }
+
+    boolean endedBefore(long nanos) {
+        return endNanos < nanos;
     }
 
     void taskBegan() {

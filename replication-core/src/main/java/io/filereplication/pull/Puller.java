@@ -338,6 +338,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     @Override
     public void replaced() {
         changes.compare();
+        owner.work(files::recordSkippedLosses);
         readiness.postSnapshot(scans::restart);
         owner.work(() -> parts.waiters().paths().forEach(this::endOutdatedPuts));
     }

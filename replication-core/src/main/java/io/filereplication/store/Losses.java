@@ -148,6 +148,13 @@ final class Losses {
         }
     }
 
+    void reviewUnpublished() {
+        kept.all()
+                .filter(file -> file.claims().entry() != null
+                        && !journal.lists(file.claims().entry()))
+                .forEach(this::review);
+    }
+
     /** Compares a record with the manifest, which may have changed without an announcement. Returns the current record. */
     Kept review(Kept file) {
         FilePath path = file.path();

@@ -714,6 +714,12 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public void recordSkippedLosses() {
+        losses.reviewUnpublished();
+        recordLosses();
+    }
+
+    @Override
     public void collect() throws StorageException {
         collector.collect();
     }

@@ -52,6 +52,25 @@ class PullerLossTest {
         assertThat(node.fetcher.reported).containsExactly(A);
     }
 
+    @Test
+    void anUnpublishedFileWhoseDeleteASnapshotSkipsIsInTheTrashAfterARestart() throws Exception {
+        node.started();
+        FileEntry held = FakeManifest.entry(PATH, OLD, A, new Lsn(1, 0));
+        node.files.files().keep(List.of(StoreFixture.receive(node.files.files(), held, OLD)));
+        assertThat(node.files.files().hold(List.of(held), false)).containsExactly(node.manifest.round());
+        node.manifest.change(List.of(PATH.value(), "never-arrives"), OLD, A, List.of());
+        node.run();
+        node.assertNotHere(PATH);
+
+        node.manifest.install(node.manifest.appliedIndex() + 10, List.of());
+        node.run();
+        node = node.restarted(settings -> settings).started();
+
+        assertThat(node.files.files().deleted(""))
+                .extracting(file -> file.entry().path())
+                .containsExactly(PATH);
+    }
+
     /** Partial bytes of the last process have the right length and the wrong content. */
     @Test
     void aPartialFileOfTheRightSizeAndWrongContentIsFetchedFromZero() {
