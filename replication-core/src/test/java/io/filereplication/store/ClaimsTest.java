@@ -327,6 +327,38 @@ final class ClaimsTest {
         assertThat(store.isPublished(FIRST)).isFalse();
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aFileThatIsRegisteredInPlaceDoesNotRelyOnTheCopyOfAnEarlierPut(boolean hasLinks) throws Exception {
+        if (!hasLinks) {
+            disk.refuseLinks();
+        }
+        hold(FIRST, ONE);
+        String kept = Names.inKept(Names.of(FIRST));
+        disk.rot(kept, 0);
+        disk.place(A, ONE);
+
+        try (PendingFile placed = store.keepPlaced(A)) {
+            assertThat(disk.bytes(kept)).isEqualTo(ONE);
+        }
+    }
+
+    @Test
+    void anEvictionIsCountedIfItsDeleteFails() throws Exception {
+        fixture.pull(store, "a", ONE, 1);
+        fixture.manifest.delete(A, 2);
+        store.remove(List.of(A));
+        fixture.manifest.round(fixture.manifest.round() + 1);
+        disk.failWhen(
+                StorageException.Kind.NO_ROOM, step -> step.endsWith("/list") || step.matches("delete .*kept/.*"));
+
+        store.collect();
+
+        assertThat(store.trash().earlyFiles())
+                .as("a failed delete may have taken effect")
+                .isEqualTo(1);
+    }
+
     @Test
     void anEmptyingThatTheJournalCannotForgetSaysSo() throws Exception {
         fixture.pull(store, "a", ONE, 1);
