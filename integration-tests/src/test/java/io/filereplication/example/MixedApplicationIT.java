@@ -43,7 +43,8 @@ class MixedApplicationIT {
                     .setProperties(application.properties)
                     .setStateMachineRegistry(application.counters::get)
                     .setFiles(application.directory, ReleasedApplication.port(application.self.getDataStreamAddress()))
-                    .configurePlugin(plugin -> plugin.setSecrets(application.secrets))
+                    .configurePlugin(
+                            plugin -> plugin.setSecrets(application.secrets).tlsFromSecret())
                     .configureGroups(application::withEvents)
                     .build();
             server.start();

@@ -130,6 +130,7 @@ final class ReleasedApplication {
                 .setProperties(properties)
                 .setParameters(parameters)
                 .setSecrets(secrets)
+                .tlsFromSecret()
                 .addGroupBeside(withEvents(GroupSettings.of(GROUP, directory.resolve("files"))))
                 .addGroupBeside(GroupSettings.of(FURTHER, directory.resolve(FURTHER_ROOT)))
                 .build();
@@ -177,6 +178,7 @@ final class ReleasedApplication {
         RaftClient client = RaftClient.newBuilder()
                 .setRaftGroup(members)
                 .setProperties(properties)
+                .setParameters(FileReplicationPlugin.tlsParameters(secrets, ""))
                 .setRetryPolicy(RetryPolicies.retryForeverWithSleep(TimeDuration.ONE_SECOND))
                 .build();
         repeat(2, () -> {
