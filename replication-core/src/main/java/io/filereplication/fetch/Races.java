@@ -37,7 +37,7 @@ public final class Races {
     private static final long MIN_RETURN_BYTES = 16 * CHUNK;
     /** One of so many probes goes to a rival beyond the nearest. Only slow relays in a row need that, and a race with the origin delays all. */
     private static final int FAR_PROBE_INTERVAL = 8;
-    /** A rival at another site is usually ahead, and its race crosses the scarce link. So it waits for this many reviews, unless the source slows down. */
+    /** A rival at another site is usually ahead, and its race crosses the scarce link. So each race waits for this many reviews, unless the source slows down. */
     private static final int OTHER_SITE_REVIEWS = 8;
     /**
      * A relay that has never sent a chunk gets this many reviews without a race. A race halves its rate, and on a slow link the first chunk
@@ -84,7 +84,7 @@ public final class Races {
         /** The number of rivals that were probed. Selects the next one. */
         int rivals;
 
-        int reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
+        long reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
 
         /** The largest file that the peer has relayed since the last lost race. A race for a small file uses it, to need fewer requests. */
         @Nullable
@@ -282,7 +282,6 @@ public final class Races {
             if (above.size() == 1 || (chain.isAtAnotherSite(above.get(1)) && --link.reviewsUntilOtherSite > 0)) {
                 return null;
             }
-            link.reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
             int probes = ++link.rivals;
             int farRivals = above.size() - 2;
             int distance = farRivals > 0 && probes % FAR_PROBE_INTERVAL == 0
@@ -314,6 +313,7 @@ public final class Races {
                 boolean awaitsFirstChunk = reviews <= FIRST_CHUNK_REVIEWS && link.bytes == 0;
                 if (stage == Stage.LEAD && isOpen && !awaitsFirstChunk) {
                     stage = Stage.RACE;
+                    link.reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
                     bytesAtRace = link.bytes;
                     raceNanos = ticker.nanoTime();
                     rivalBytes = 0;

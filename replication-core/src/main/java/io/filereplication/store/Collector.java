@@ -439,23 +439,22 @@ final class Collector {
                 && Objects.equals(now.removed(), file.removed())
                 && (now.claims().entry() == null || isRegistered(now))
                 && (now.path() == null || !isNeeded(now, name -> true));
-        boolean isGone = true;
         try {
             if (!kept.removeIf(file.name(), may, place)) {
                 return false;
             }
-            journal.neverWrite(file.removed());
         } catch (StorageException e) {
             log.failure(LOG, "cannot remove {}; will retry", file.place(), e);
-            isGone = false;
+            return false;
         }
+        journal.neverWrite(file.removed());
         if (place == null && isLost(file)) {
-            trash.leftEarly(deleted(file)); // also after a failure, which may have taken effect
+            trash.leftEarly(deleted(file));
         }
-        if (isGone && place == null && ContentIndex.covers(file.sizeBytes())) {
+        if (place == null && ContentIndex.covers(file.sizeBytes())) {
             dropDigests(file.sha256(), file.sizeBytes());
         }
-        return isGone;
+        return true;
     }
 
     /** The trash does not count, because the digests of its files are rarely needed, and can be rebuilt. */
