@@ -26,6 +26,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -86,14 +87,17 @@ final class Promises {
 
     private int recorded;
 
-    private record Put(int position, List<SimulatedNode> holders) {}
+    private record Put(int position, Map<SimulatedNode, SimulatedProcess> holders) {}
 
     private record Loss(FileEntry entry, int position, long step, long nanos, boolean isReplaced, boolean isMoved) {}
 
     private record Skip(SimulatedNode node, SimulatedProcess process, long nanos, int afterPosition, int lastPosition) {
-        /** True if the node has skipped both changes, or has stopped before it could record the loss that no replay will show again. */
-        boolean hides(int put, int loss) {
-            return lastPosition >= loss && (afterPosition < put || process.endedBefore(nanos + RECORDING_NANOS));
+        /** True if the node has skipped both changes, has forgotten the put in a restart, or has stopped before it could record the loss. */
+        boolean hides(Put put, int loss) {
+            boolean hasForgotten =
+                    afterPosition < loss && process != put.holders().get(node);
+            return lastPosition >= loss
+                    && (afterPosition < put.position() || hasForgotten || process.endedBefore(nanos + RECORDING_NANOS));
         }
     }
 
@@ -177,9 +181,9 @@ final class Promises {
             ReplicatedLog.Change change = log.changeAt(recorded);
             for (FileEntry entry : change.registered()) {
                 committed.put(entry.version(), kernel.steps());
-                List<SimulatedNode> holders = world.nodes().stream()
+                Map<SimulatedNode, SimulatedProcess> holders = world.nodes().stream()
                         .filter(node -> node.hasIntact(entry.path(), entry.sha256()))
-                        .toList();
+                        .collect(Collectors.toMap(node -> node, SimulatedNode::process));
                 puts.putIfAbsent(entry.version(), new Put(recorded, holders));
             }
             for (FilePath path : change.paths()) {
@@ -463,10 +467,9 @@ final class Promises {
         Put put = puts.get(loss.entry().version());
         return !wasPublished(loss)
                 && !put.holders().isEmpty()
-                && put.holders().stream()
+                && put.holders().keySet().stream()
                         .allMatch(holder -> skips.stream()
-                                .anyMatch(
-                                        skip -> skip.node() == holder && skip.hides(put.position(), loss.position())));
+                                .anyMatch(skip -> skip.node() == holder && skip.hides(put, loss.position())));
     }
 
     /** The store recognizes a move by the content and the creation time. */
