@@ -198,9 +198,7 @@ final class Collector {
     }
 
     boolean isForTrash(Kept file) {
-        return file.removed() != null
-                && file.removed().isLost()
-                && trash.takes(file.removed().file());
+        return isLost(file) && trash.takes(deleted(file));
     }
 
     private static boolean isSpared(Kept file) {
@@ -451,7 +449,7 @@ final class Collector {
         if (place == null && isLost(file)) {
             trash.leftEarly(deleted(file));
         }
-        if (place == null && ContentIndex.covers(file.sizeBytes())) {
+        if (place == null) {
             dropDigests(file.sha256(), file.sizeBytes());
         }
         return true;

@@ -165,6 +165,7 @@ final class Contents {
             dropSecondName(entry, found.stamp());
         } else if (foreign.hasFailedSync(path, found.stamp())) {
             // Copy first: these may be the last readable bytes.
+            checkOlderCopy(path, content, found.stamp());
             kept.release(copy(path, content));
         }
         switching.lockInterruptibly();
@@ -411,6 +412,18 @@ final class Contents {
     }
 
     // Kept files.
+
+    /** A verified kept copy is used instead of the file that was {@code hashed} at the path. So hash it again, because it may have decayed. */
+    void checkOlderCopy(FilePath path, Sha256 content, FileStamp hashed) {
+        Kept older = kept.get(Names.of(path, content));
+        if (older != null && older.trust() == Trust.VERIFIED && older.inode() != hashed.inode()) {
+            try {
+                var unused = hash(older, path, content, Trust.VERIFIED, NO_PROGRESS);
+            } catch (StorageException e) {
+                kept.doubt(older.name());
+            }
+        }
+    }
 
     /** Returns the digests of a kept file. If the content does not match the file's name, deletes the file and returns null. */
     @Nullable

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableSet;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.atomic.AtomicLong;
@@ -69,24 +70,19 @@ final class KeptFiles {
     }
 
     @FunctionalInterface
-    private interface Step<T> {
+    private interface Step<T, E extends Exception> {
         /** {@code file} is null if the name has none. */
-        T run(@Nullable Kept file) throws StorageException;
+        T run(@Nullable Kept file) throws E;
     }
 
-    private <T> T locked(String name, Step<T> step) throws StorageException {
-        Lock lock = lock(name);
+    private <T, E extends Exception> T locked(String name, Step<T, E> step) throws E {
+        Lock lock = locks.get(Math.floorMod(name.hashCode(), LOCKS));
+        lock.lock();
         try {
             return step.run(get(name));
         } finally {
             lock.unlock();
         }
-    }
-
-    private Lock lock(String name) {
-        Lock lock = locks.get(Math.floorMod(name.hashCode(), LOCKS));
-        lock.lock();
-        return lock;
     }
 
     // Records.
@@ -231,29 +227,27 @@ final class KeptFiles {
     }
 
     /**
-     * Hard-links a trusted file of another path as {@code name}, unless an intact copy is already kept.
+     * Hard-links a trusted file of another path as {@code name}.
      *
-     * @return null if another file has the name and must be hashed first. An earlier process may have promised that file
+     * @return null if another file has the name and must be hashed first. That file may have decayed, but may also have been promised
      */
     @Nullable
     Kept share(String from, String name, FileStamp stamp, FilePath path, Sharing sharing) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            if (isTrusted(get(name))) {
-                return claim(name, claims -> claims.plusUses(1));
+        Optional<Kept> result = locked(name, file -> {
+            if (file != null && file.seen().equals(stamp) && isTrusted(file)) {
+                return Optional.of(claim(name, claims -> claims.plusUses(1)));
             }
             Seen there = disk.stat(Names.inKept(name));
             if (there != null && !there.stamp().equals(stamp)) {
-                return null;
+                return Optional.empty();
             }
             linkIn(from, name, stamp);
-            return update(
+            return Optional.of(update(
                     name,
                     known -> used(
-                            known.withFile(path, stamp, Trust.VERIFIED, true).with(sharing)));
-        } finally {
-            lock.unlock();
-        }
+                            known.withFile(path, stamp, Trust.VERIFIED, true).with(sharing))));
+        });
+        return result.orElse(null);
     }
 
     /**
@@ -298,23 +292,21 @@ final class KeptFiles {
      */
     @Nullable
     Kept adopt(String from, String name, FilePath path, boolean byRename) throws StorageException {
-        Lock lock = lock(name);
-        try {
-            if (get(name) != null) {
-                return claim(name, claims -> claims.plusUses(1));
+        Optional<Kept> result = locked(name, file -> {
+            if (file != null) {
+                return Optional.of(claim(name, claims -> claims.plusUses(1)));
             }
             Seen seen = disk.stat(from);
             if (seen == null) {
-                return null;
+                return Optional.empty();
             }
             if (byRename) {
-                return moveIn(from, name, path, seen.stamp(), Trust.DOUBTED, true);
+                return Optional.of(moveIn(from, name, path, seen.stamp(), Trust.DOUBTED, true));
             }
             linkIn(from, name, seen.stamp());
-            return update(name, known -> used(known.withFile(path, seen.stamp(), Trust.DOUBTED, true)));
-        } finally {
-            lock.unlock();
-        }
+            return Optional.of(update(name, known -> used(known.withFile(path, seen.stamp(), Trust.DOUBTED, true))));
+        });
+        return result.orElse(null);
     }
 
     private static Kept used(Kept file) {
@@ -467,12 +459,8 @@ final class KeptFiles {
     /** Returns the file and marks it as in use until {@link #release}. Returns null if there is none. The file may have to be hashed first. */
     @Nullable
     Kept use(String name) {
-        Lock lock = lock(name);
-        try {
-            return get(name) == null ? null : claim(name, claims -> claims.plusUses(1));
-        } finally {
-            lock.unlock();
-        }
+        return locked(name, file -> Optional.ofNullable(file).map(known -> claim(name, claims -> claims.plusUses(1))))
+                .orElse(null);
     }
 
     /** Takes no lock, because a race can only delay a deletion. */
@@ -696,7 +684,13 @@ final class KeptFiles {
                 return false;
             }
             if (trash == null || disk.isFree(file.place())) {
-                disk.delete(file.place());
+                try {
+                    disk.delete(file.place());
+                } catch (StorageException e) {
+                    if (disk.stat(file.place()) != null) { // a delete may take effect despite an error
+                        throw e;
+                    }
+                }
             } else {
                 disk.rename(file.place(), trash);
             }

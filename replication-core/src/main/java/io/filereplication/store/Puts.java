@@ -534,8 +534,7 @@ final class Puts {
             Sha256 content = hashed.digests().whole();
             // If a link will be made, KeptFiles.link checks that the file is unchanged. Otherwise check here.
             String name = Names.of(path, content);
-            Kept older = kept.get(name);
-            boolean isLinked = !hasFailedSync && older == null;
+            boolean isLinked = !hasFailedSync && kept.get(name) == null;
             Seen seen = isLinked ? null : disk.stat(path.value());
             if (hashed.digests().sizeBytes() != hashed.stamp().sizeBytes()
                     || (!isLinked && (seen == null || !seen.stamp().equals(hashed.stamp())))) {
@@ -545,10 +544,7 @@ final class Puts {
             if (replaced != null && !replaced.stamp().equals(hashed.stamp())) {
                 parts.journal().doubt(replaced); // its content may be registered again before this file is published
             }
-            if (older != null && older.inode() != hashed.stamp().inode()) {
-                // The put will rely on this copy, which may have decayed since its own hash.
-                var unused = contents.hash(older, path, content, Kept.Trust.STALE, Contents.NO_PROGRESS);
-            }
+            contents.checkOlderCopy(path, content, hashed.stamp());
             parts.saveDigests(hashed.digests());
             Kept file = hasFailedSync ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
             result = new Durable(file, path, content, hashed.digests().sizeBytes());

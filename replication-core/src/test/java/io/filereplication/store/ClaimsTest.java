@@ -25,6 +25,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -344,19 +345,25 @@ final class ClaimsTest {
     }
 
     @Test
-    void anEvictionIsCountedIfItsDeleteFails() throws Exception {
+    void anEvictionIsCountedIfItsDeleteTakesEffectDespiteAnError() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         fixture.manifest.delete(A, 2);
         store.remove(List.of(A));
         fixture.manifest.round(fixture.manifest.round() + 1);
-        disk.failWhen(
-                StorageException.Kind.NO_ROOM, step -> step.endsWith("/list") || step.matches("delete .*kept/.*"));
+        String kept = Names.inKept(Names.of(FIRST));
+        AtomicBoolean isFirst = new AtomicBoolean(true);
+        disk.failWhen(StorageException.Kind.NO_ROOM, step -> {
+            try {
+                return step.endsWith("/list")
+                        || (step.equals("delete " + kept) && isFirst.getAndSet(false) && disk.delete(kept));
+            } catch (StorageException e) {
+                throw new AssertionError(e);
+            }
+        });
 
         store.collect();
 
-        assertThat(store.trash().earlyFiles())
-                .as("a failed delete may have taken effect")
-                .isEqualTo(1);
+        assertThat(store.trash().earlyFiles()).isEqualTo(1);
     }
 
     @Test

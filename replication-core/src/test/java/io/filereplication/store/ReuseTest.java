@@ -388,6 +388,15 @@ final class ReuseTest {
         assertSeparateAndIntact("a", "b");
     }
 
+    /** The caller then copies the bytes. Otherwise the node would publish the decayed file, and delete the good one as moved. */
+    @Test
+    void aMoveDoesNotRelyOnTheCopyOfAnEarlierPut() throws Exception {
+        store.keep(List.of(StoreFixture.receive(store, B, LARGE)));
+        disk.rot(Names.inKept(Names.of(B)), 0);
+
+        assertThat(store.keepLinked(A, B.path())).isNull();
+    }
+
     @Test
     void copiesArePostponedOnlyWhileAllOfThemFit() throws Exception {
         begin(new MemoryDisk(LARGE.length * 3L));
