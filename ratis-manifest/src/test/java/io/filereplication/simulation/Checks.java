@@ -454,6 +454,11 @@ final class Checks {
             FileEntry now = next.get(path);
             if (now == null || !now.version().equals(entry.version())) {
                 of.left.put(entry.version(), world.kernel().steps());
+                // This entry may end the wait for an earlier version, which a running switch still publishes.
+                of.left.replaceAll(
+                        (earlier, step) -> earlier.path().equals(path) && isAwaited(life, path, earlier.contentLsn())
+                                ? world.kernel().steps()
+                                : step);
             }
         });
         next.forEach((path, entry) ->
