@@ -1,5 +1,6 @@
 package io.filereplication;
 
+import java.time.Instant;
 import java.util.Objects;
 
 /**
@@ -10,10 +11,25 @@ import java.util.Objects;
  * @param mayTrust true if the holder may promise a registered file with this content without hashing it
  * @param isUpload true if a client still sends the file, so that the member only prefetches it. {@code sha256} is then the id of the upload, and
  *     {@code sizeBytes} counts the bytes that can be fetched
+ * @param putAt names the put, by the time on its origin's clock. A holder's hash counts only for an entry with this origin and this creation
+ *     time. The times are compared for equality, so the clocks need not agree. {@link Instant#EPOCH} if the request names no put
  */
 @Internal
 public record FileToHold(
-        FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust, boolean isUpload) {
+        FilePath path,
+        Sha256 sha256,
+        long sizeBytes,
+        Attributes attributes,
+        boolean mayTrust,
+        boolean isUpload,
+        Instant putAt) {
+    /** A request that names no put. */
+    @Internal
+    public FileToHold(
+            FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust, boolean isUpload) {
+        this(path, sha256, sizeBytes, attributes, mayTrust, isUpload, Instant.EPOCH);
+    }
+
     /** A complete file. */
     @Internal
     public FileToHold(FilePath path, Sha256 sha256, long sizeBytes, Attributes attributes, boolean mayTrust) {
@@ -29,7 +45,12 @@ public record FileToHold(
     /** Returns this request for a move, a copy or a registered file. A small file is still hashed, which costs less than a request that an old member rejects. */
     @Internal
     public FileToHold trusting() {
-        return new FileToHold(path, sha256, sizeBytes, attributes, sizeBytes > PrefixDigests.CHUNK_BYTES);
+        return withTrust(sizeBytes > PrefixDigests.CHUNK_BYTES);
+    }
+
+    @Internal
+    public FileToHold withTrust(boolean may) {
+        return new FileToHold(path, sha256, sizeBytes, attributes, may, isUpload, putAt);
     }
 
     /** Returns this request in the form that every build understands. */

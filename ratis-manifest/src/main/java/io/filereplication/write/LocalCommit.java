@@ -90,6 +90,7 @@ final class LocalCommit {
     private final LocalNode node;
     private final Combiner combiner;
     private final ChangeDraft draft;
+    private final Instant openedAt;
     /** This node's copies of the put files, and the recipes of concatenations. */
     private final List<PendingFile> files = new ArrayList<>();
 
@@ -111,6 +112,7 @@ final class LocalCommit {
         this.node = node;
         this.combiner = combiner;
         this.draft = draft;
+        this.openedAt = node.clock().instant();
     }
 
     /** The only place that releases the bytes. Those of registered files stay until they are published, and the others are deleted. */
@@ -200,7 +202,9 @@ final class LocalCommit {
     private Need needOf(List<Change.Put> puts) {
         Need holders = new Need(draft.copiesOr(node.copies()), isPartOfTree || puts.size() > Protocol.MAX_HELD_FILES);
         for (Change.Put put : puts) {
-            FileToHold file = new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes());
+            // A move or a restore keeps an old creation time, which would not tell it from its repetition.
+            Instant at = put.createdAt().isBefore(openedAt) ? openedAt : put.createdAt();
+            var file = new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes(), false, false, at);
             holders.add(reused.contains(put.path()) ? file.trusting() : file, counted.contains(put.path()));
         }
         return holders;

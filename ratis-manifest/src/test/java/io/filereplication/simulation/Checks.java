@@ -237,6 +237,9 @@ final class Checks {
             violated(node, path + " was changed by somebody who does not hold the lock of the switches");
             return;
         }
+        if (after != null && node.hasRottedWithoutPath(after)) {
+            violated(node, path + " was given bytes that had rotted before its put began");
+        }
         if (after != null && node.isInjured(path, after)) {
             return; // it rotted before the power failed and its name was lost
         }

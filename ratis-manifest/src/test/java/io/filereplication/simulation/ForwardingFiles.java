@@ -17,7 +17,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -218,7 +217,7 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public void watchKept(BiConsumer<FilePath, Boolean> watcher) {
+    public void watchKept(Consumer<FilePath> watcher) {
         files.watchKept(watcher);
     }
 

@@ -74,6 +74,8 @@ final class SimulatedNode {
 
     /** Bytes that have rotted. They are back if the power fails before their replacement is durable. */
     private final List<byte[]> rotten = new ArrayList<>();
+    /** The part of {@link #rotten} that had a path when it rotted. */
+    private final List<byte[]> rottenAtPath = new ArrayList<>();
 
     private @Nullable FilePath blocked;
 
@@ -456,6 +458,7 @@ final class SimulatedNode {
         damage(path);
         disk.rot(path.value(), offset);
         rotten.add(disk.bytes(path.value()));
+        rottenAtPath.add(disk.bytes(path.value()));
         if (toVerify.containsKey(path)) {
             unrecorded.add(path); // neither its inode nor its content says whose it is
         }
@@ -511,6 +514,11 @@ final class SimulatedNode {
     /** A move can take such bytes to a path that was never damaged. */
     boolean hasRotted(byte @Nullable [] bytes) {
         return rotten.stream().anyMatch(bad -> Arrays.equals(bad, bytes));
+    }
+
+    /** Such bytes have rotted while nothing was registered with them, so each later put must notice the damage. */
+    boolean hasRottedWithoutPath(byte[] bytes) {
+        return hasRotted(bytes) && rottenAtPath.stream().noneMatch(bad -> Arrays.equals(bad, bytes));
     }
 
     /** Somebody deletes a published file behind the replication's back. */

@@ -21,7 +21,6 @@ import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
@@ -92,11 +91,6 @@ public final class WriteQuorum {
     private final Map<NodeId, Member> members = new HashMap<>();
     /** The needs that have not ended, the oldest first. */
     private final Set<Need> open = new LinkedHashSet<>();
-    /**
-     * The {@linkplain HoldRequest#key keys} of the requests that a member may have finished without a response. It answers the next equal request
-     * with that hash, once, because a request does not name its put.
-     */
-    private final Set<Integer> unfinished = new LinkedHashSet<>();
     /** See {@link #check}. */
     private Map<NodeId, String> blocked = Map.of();
     /** The first offer is being sent. */
@@ -256,8 +250,6 @@ public final class WriteQuorum {
         boolean isReplaced;
         /** True if the member will never hold the file. */
         boolean isRejected;
-        /** True if the member may answer the first request with a hash that it has made for an earlier put. */
-        boolean mayBeStale;
 
         HoldRequest(Wanted wanted, Member member, long now) {
             this.wanted = wanted;
@@ -265,15 +257,8 @@ public final class WriteQuorum {
             this.progressNanos = now;
         }
 
-        int key() {
-            return Objects.hash(member.id, wanted.file.path(), wanted.file.sha256());
-        }
-
         FileToHold file() {
-            FileToHold file = wanted.file;
-            return wanted.verified.contains(member.id)
-                    ? new FileToHold(file.path(), file.sha256(), file.sizeBytes(), file.attributes(), true)
-                    : file;
+            return wanted.verified.contains(member.id) ? wanted.file.withTrust(true) : wanted.file;
         }
 
         /** Returns true if the member's progress on other files counts for this one. */
@@ -492,7 +477,6 @@ public final class WriteQuorum {
     private void requestHold(Wanted wanted, NodeId id) {
         Member member = members.computeIfAbsent(id, unknown -> new Member(unknown, scheduler.nanoTime()));
         HoldRequest request = new HoldRequest(wanted, member, scheduler.nanoTime());
-        request.mayBeStale = !unfinished.isEmpty() && !request.file().mayTrust() && unfinished.contains(request.key());
         wanted.requests.add(request);
         if (health.condition(id) != PeerHealth.Condition.UNREACHABLE) {
             wanted.need.batch.silent.add(id);
@@ -651,17 +635,12 @@ public final class WriteQuorum {
                 case HELD -> {
                     request.member.progressNanos = scheduler.nanoTime();
                     request.member.receivedNanos = request.member.progressNanos;
-                    if (request.mayBeStale) {
-                        again(request, BACKOFF, "it has hashed the file for an earlier put");
-                    } else if (response.round() < wanted.need.round) {
+                    if (response.round() < wanted.need.round) {
                         // This promise may have expired already.
                         again(request, BACKOFF, "its log is behind");
                     } else {
                         boolean wasOver = wanted.isOver();
                         wanted.holders.add(request.member.id);
-                        if (request.pause.toNanos() > 0) {
-                            unfinished.remove(request.key());
-                        }
                         isDone = !wasOver && wanted.isOver() && --wanted.need.missing == 0;
                     }
                 }
@@ -700,7 +679,6 @@ public final class WriteQuorum {
                     replace(request);
                 }
             }
-            request.mayBeStale = false;
             if (scheduler.nanoTime() - request.progressNanos >= SLOW.toNanos()) {
                 replace(request);
             }
@@ -732,9 +710,6 @@ public final class WriteQuorum {
 
     private void again(HoldRequest request, Backoff backoff, String why) {
         request.isPending = false;
-        if (unfinished.add(request.key()) && unfinished.size() > MANY) {
-            unfinished.remove(unfinished.iterator().next());
-        }
         request.wanted.need.reasons.put(request.member.id, why);
         request.pause = backoff.after(request.pause);
         scheduler.schedule(request.pause, () -> {

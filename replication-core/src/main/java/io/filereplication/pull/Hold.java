@@ -2,7 +2,6 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
-import io.filereplication.NodeId;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.Set;
@@ -18,13 +17,13 @@ final class Hold {
     /** A requester repeats its request about once a second, until its put has a quorum or has failed. */
     private static final Duration REPEAT_TIMEOUT = Duration.ofSeconds(10);
 
-    /** The file, with the first requester as its origin. */
+    /** The file, with the origin and the time of the first put that has requested it. */
     final FileEntry entry;
     /** The bytes of older copies that the worker has hashed. They count as progress. */
     final AtomicLong hashedBytes = new AtomicLong();
 
-    /** The members that have requested the file before the hold ended, and have not got its result. Its hash counts for nobody else. */
-    final Set<NodeId> requesters = new HashSet<>();
+    /** The puts that have requested the file before the hold ended, and have not got its result. Its hash counts for no other. */
+    final Set<FileEntry> puts = new HashSet<>();
 
     long requestedNanos;
     boolean isRunning;

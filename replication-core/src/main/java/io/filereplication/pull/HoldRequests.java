@@ -13,7 +13,6 @@ import io.filereplication.fetch.Chain;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.time.Deadline;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -45,7 +44,7 @@ final class HoldRequests {
     /** A response waits this long for its batches, or for the end of an upload, which spares the polls on a fast link. */
     private static final Duration MAX_WAIT = Duration.ofMillis(500);
 
-    /** A finished hold waits this long for the next request of its put. A requester of 0.4.0 or older cannot tell it from the hash of an earlier put. */
+    /** A finished hold waits this long for the next request of its put. With protocol version 1, that may be the request of a later put. */
     private static final Duration VERIFIED_TIMEOUT = Duration.ofMinutes(5);
 
     private final PullParts parts;
@@ -89,7 +88,7 @@ final class HoldRequests {
                     file.sha256(),
                     file.isUpload() ? Arrival.UNKNOWN_SIZE : file.sizeBytes(),
                     requester,
-                    Instant.EPOCH,
+                    file.putAt(),
                     file.attributes(),
                     UNREGISTERED,
                     UNREGISTERED);
@@ -99,7 +98,7 @@ final class HoldRequests {
         void await(Hold running, long nowNanos) {
             hold = running;
             running.requestedNanos = nowNanos;
-            running.requesters.add(entry.originNodeId());
+            running.puts.add(entry);
         }
 
         boolean isOpen() {
@@ -177,8 +176,7 @@ final class HoldRequests {
                 item.await(hold, now);
             } else if (outcome.verdict() != Verdict.KEPT) {
                 item.failed = outcome.verdict() == null ? null : hold;
-            } else if (hold.requesters.remove(item.entry.originNodeId())
-                    && now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
+            } else if (hold.puts.remove(item.entry) && now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
                 verified.add(item);
             }
         }
@@ -196,10 +194,10 @@ final class HoldRequests {
                 && parts.selection().isOwn(present);
     }
 
-    private void promise(List<Item> items, boolean mayLink) {
+    private void promise(List<Item> items, boolean mayTrust) {
         List<Item> open = items.stream().filter(Item::isOpen).toList();
         List<@Nullable HoldAnswer> responses =
-                PullWorker.promise(parts, open.stream().map(item -> item.entry).toList(), mayLink);
+                PullWorker.promise(parts, open.stream().map(item -> item.entry).toList(), mayTrust);
         for (int i = 0; i < open.size(); i++) {
             open.get(i).response = responses.get(i);
         }
@@ -255,7 +253,7 @@ final class HoldRequests {
         }
         Hold.Outcome outcome = hold.outcome();
         if (outcome != null) {
-            hold.requesters.remove(item.entry.originNodeId());
+            hold.puts.remove(item.entry);
             HoldAnswer last = lastResponse(hold, outcome);
             return () -> last;
         }

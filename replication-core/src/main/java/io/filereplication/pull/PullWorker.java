@@ -182,10 +182,10 @@ final class PullWorker {
     }
 
     /** Promises to hold those of the files that are here, without reading them. Returns a response for each, or null if there is no promise. */
-    static List<@Nullable HoldAnswer> promise(PullParts parts, List<FileEntry> entries, boolean mayLink) {
+    static List<@Nullable HoldAnswer> promise(PullParts parts, List<FileEntry> entries, boolean mayTrust) {
         List<Long> rounds = List.of();
         try {
-            rounds = entries.isEmpty() ? rounds : parts.files().hold(entries, mayLink);
+            rounds = entries.isEmpty() ? rounds : parts.files().hold(entries, mayTrust);
         } catch (StorageException e) {
             parts.log().failure(LOG, "cannot make files durable for another member; that member will ask again", e);
         }

@@ -119,7 +119,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         holds = new HoldRequests(parts, pulls);
         scan = new CatchUpScan(parts, scans, readiness, pulls, removals);
         scrub = new Scrub(parts, pulls, removals);
-        files.watchKept((path, isPublishable) -> owner.post(() -> pulls.onKeptChanged(path, isPublishable)));
+        files.watchKept(path -> owner.post(() -> pulls.onKeptChanged(path)));
     }
 
     /**

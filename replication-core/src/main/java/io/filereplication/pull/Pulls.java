@@ -499,16 +499,12 @@ final class Pulls {
     }
 
     /** A kept file of the path has become publishable, or is in doubt or gone. A put, a hold or a hash may be the cause, so no pull needs to know. */
-    void onKeptChanged(FilePath path, boolean isPublishable) {
+    void onKeptChanged(FilePath path) {
         changes.check(path);
         for (Pull pull : pullsOf(path)) {
-            if (isPublishable
-                    && pull.hasVersion()
-                    && pull.awaitsFetch()
-                    && pull.hold() == null
-                    && files.isPublishable(pull.entry)) {
+            if (pull.hasVersion() && pull.awaitsFetch() && pull.hold() == null && files.isPublishable(pull.entry)) {
                 onKept(pull);
-            } else if (!isPublishable && pull.state == Stage.AWAITS_CHANGE && !files.isPublishable(pull.entry)) {
+            } else if (pull.state == Stage.AWAITS_CHANGE && !files.isPublishable(pull.entry)) {
                 enqueue(pull, Purpose.FETCH, queue.tail(), "its kept file is in doubt or gone");
             }
         }
@@ -545,6 +541,7 @@ final class Pulls {
                 .toList()) {
             if (changes.awaits(pull.entry)) {
                 onKept(pull); // a change began meanwhile
+                onKeptChanged(pull.path()); // a single file ignores this event
             } else if (taken.putIfAbsent(pull.path(), pull.entry) == null) {
                 become(pull, Stage.PUBLISHING, "its switch begins");
             }

@@ -162,10 +162,7 @@ final class Collector {
 
     /** Plans the collection of kept files that have lost their path or their registration. Does no I/O. */
     void removed(List<Kept> files) {
-        if (!files.isEmpty()) {
-            kept.spreadStale(files.stream().filter(Collector::isLost), this::isRegistered);
-            planFor(files, host.round().getAsLong());
-        }
+        planFor(files, host.round().getAsLong());
     }
 
     /** Ends a use. Deletes the file if that was its last claim, or plans a collection for the end of the other claims. */

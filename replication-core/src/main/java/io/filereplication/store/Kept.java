@@ -2,9 +2,11 @@ package io.filereplication.store;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
+import java.time.Instant;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -19,6 +21,7 @@ record Kept(
         @Nullable FilePath path,
         FileStamp seen,
         Trust trust,
+        Proof proof,
         Sharing sharing,
         boolean isLinked,
         Claims claims) {
@@ -32,7 +35,23 @@ record Kept(
         DOUBTED,
         /** The file was published. It can be read, but no scrub reads this name, so it is hashed before it is promised or published again. */
         STALE,
+        /** The file was hashed, or linked to a registered file. Its {@link Proof} says for which entries that counts. */
         VERIFIED
+    }
+
+    /**
+     * The entries for which a verified file may be published. The hash of an earlier put never counts for a later one, because no scrub reads
+     * the bytes in between.
+     *
+     * @param index the log had reached this index when the file was verified
+     * @param origin with {@code putAt}, the last put to which the file was promised; see {@link io.filereplication.FileToHold#putAt}
+     */
+    record Proof(long index, @Nullable NodeId origin, Instant putAt) {
+        private static final Proof NONE = new Proof(-1, null, Instant.EPOCH);
+
+        boolean isOf(FileEntry put) {
+            return put.originNodeId().equals(origin) && put.createdAt().equals(putAt) && !putAt.equals(Instant.EPOCH);
+        }
     }
 
     /** Says what must happen before a file is published that may be a hard link to the file of another path; see {@link Reuse}. */
@@ -92,7 +111,7 @@ record Kept(
     }
 
     static Kept vacant(String name) {
-        return new Kept(name, null, new FileStamp(0, 0, 0), Trust.ABSENT, Sharing.NONE, false, Claims.NONE);
+        return new Kept(name, null, new FileStamp(0, 0, 0), Trust.ABSENT, Proof.NONE, Sharing.NONE, false, Claims.NONE);
     }
 
     /** Returns true if the record says nothing that must be remembered. */
@@ -101,7 +120,7 @@ record Kept(
     }
 
     Kept withFile(@Nullable FilePath of, FileStamp stamp, Trust known, boolean hasOtherName) {
-        return new Kept(name, of, stamp, known, Sharing.NONE, hasOtherName, claims);
+        return new Kept(name, of, stamp, known, proof, Sharing.NONE, hasOtherName, claims);
     }
 
     Kept withoutFile() {
@@ -110,19 +129,38 @@ record Kept(
     }
 
     Kept with(FilePath of) {
-        return new Kept(name, of, seen, trust, sharing, isLinked, claims);
+        return new Kept(name, of, seen, trust, proof, sharing, isLinked, claims);
     }
 
     Kept with(Trust known) {
-        return trust == Trust.ABSENT ? this : new Kept(name, path, seen, known, sharing, isLinked, claims);
+        return trust == Trust.ABSENT ? this : new Kept(name, path, seen, known, proof, sharing, isLinked, claims);
     }
 
     Kept with(Sharing now) {
-        return new Kept(name, path, seen, trust, now, isLinked, claims);
+        return new Kept(name, path, seen, trust, proof, now, isLinked, claims);
     }
 
     Kept with(Claims now) {
-        return new Kept(name, path, seen, trust, sharing, isLinked, now);
+        return new Kept(name, path, seen, trust, proof, sharing, isLinked, now);
+    }
+
+    Kept with(Proof now) {
+        return new Kept(name, path, seen, trust, now, sharing, isLinked, claims);
+    }
+
+    Kept verifiedAt(long index) {
+        return index > proof.index() ? with(new Proof(index, proof.origin(), proof.putAt())) : this;
+    }
+
+    Kept promisedTo(FileEntry put, long round) {
+        return with(new Proof(proof.index(), put.originNodeId(), put.createdAt()))
+                .with(claims.inRound(round).expected(true));
+    }
+
+    /** A restore of {@code ended} may have the same origin and creation time, so only the index tells the two apart. */
+    Kept afterPut(FileEntry ended) {
+        long index = Math.max(proof.index(), ended.contentLsn().index());
+        return proof.isOf(ended) ? with(new Proof(index, null, Instant.EPOCH)) : this;
     }
 
     Kept stale() {

@@ -19,10 +19,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
-import java.util.function.BiConsumer;
-import java.util.function.LongSupplier;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
-import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -54,19 +52,21 @@ final class KeptFiles {
 
     private final AtomicLong synced = new AtomicLong();
     private final AtomicLong lastLink = new AtomicLong();
-    /** Returns the current round of this node's manifest. */
-    private final LongSupplier round;
+    private final StoreHost host;
 
-    private volatile BiConsumer<FilePath, Boolean> watcher = (path, isPublishable) -> {};
+    private volatile Consumer<FilePath> watcher = path -> {};
     /** True if the last attempt to create a hard link has succeeded. */
     private volatile boolean hasLinks;
 
-    /** Creates an empty list. {@code newLock} creates locks that may be held across I/O. */
-    KeptFiles(Disk disk, PartialNames partials, Supplier<Lock> newLock, LongSupplier round) {
+    KeptFiles(Disk disk, PartialNames partials, StoreHost host) {
         this.disk = disk;
         this.partials = partials;
-        this.locks = Stream.generate(newLock).limit(LOCKS).toList();
-        this.round = round;
+        this.locks = Stream.generate(host.scheduler()::newLock).limit(LOCKS).toList();
+        this.host = host;
+    }
+
+    private long round() {
+        return host.round().getAsLong();
     }
 
     @FunctionalInterface
@@ -88,7 +88,7 @@ final class KeptFiles {
     // Records.
 
     /** See {@link LocalFiles#watchKept}. */
-    void watch(BiConsumer<FilePath, Boolean> next) {
+    void watch(Consumer<FilePath> next) {
         watcher = next;
     }
 
@@ -97,7 +97,7 @@ final class KeptFiles {
         return update(name, change, watcher);
     }
 
-    private Kept update(String name, UnaryOperator<Kept> change, BiConsumer<FilePath, Boolean> told) {
+    private Kept update(String name, UnaryOperator<Kept> change, Consumer<FilePath> told) {
         Kept[] states = new Kept[2];
         records.compute(name, (key, known) -> {
             Kept before = known == null ? Kept.vacant(name) : known;
@@ -112,8 +112,9 @@ final class KeptFiles {
             return after.isVacant() ? null : after;
         });
         Kept after = states[1];
-        if (after.isPublishable() != states[0].isPublishable() && after.path() != null) {
-            told.accept(after.path(), after.isPublishable());
+        boolean hasNewProof = after.isPublishable() && !after.proof().equals(states[0].proof());
+        if ((hasNewProof || after.isPublishable() != states[0].isPublishable()) && after.path() != null) {
+            told.accept(after.path());
         }
         return after;
     }
@@ -141,7 +142,7 @@ final class KeptFiles {
 
     /** Called when the writer session of this process is open. No earlier process can have promised a file in a later round. */
     void opened() {
-        records.keySet().forEach(name -> claim(name, claims -> claims.inRound(round.getAsLong())));
+        records.keySet().forEach(name -> claim(name, claims -> claims.inRound(round())));
     }
 
     /** All records, also those of names without a file. A live view. */
@@ -162,6 +163,14 @@ final class KeptFiles {
     Kept get(String name) {
         Kept file = records.get(name);
         return file != null && file.hasFile() ? file : null;
+    }
+
+    /** Returns true if the file was verified for the put of {@code entry}, or after its commit. Each put of this node verifies its own copy. */
+    boolean isVerifiedFor(Kept file, FileEntry entry) {
+        return file.trust() == Trust.VERIFIED
+                && (file.proof().isOf(entry)
+                        || file.proof().index() >= entry.contentLsn().index()
+                        || entry.originNodeId().equals(host.self()));
     }
 
     /** Returns the files above 1 MiB whose name says that they have this content. */
@@ -260,14 +269,13 @@ final class KeptFiles {
         return locked(name, file -> {
             if (file == null || (trust != Trust.DOUBTED && (file.seen().equals(stamp) || !isTrusted(file)))) {
                 linkIn(from, name, stamp);
-                update(name, known -> known.withFile(path, stamp, trust, true));
+                update(name, known -> dated(known.withFile(path, stamp, trust, true)));
             } else if (file.inode() == stamp.inode()) {
                 update(name, known -> known.with(trust));
             }
             // A file that was registered until now may have been promised, at the latest in the current round.
             return claim(
-                    name,
-                    claims -> claims.plusUses(1).inRound(trust == Trust.VERIFIED ? claims.round() : round.getAsLong()));
+                    name, claims -> claims.plusUses(1).inRound(trust == Trust.VERIFIED ? claims.round() : round()));
         });
     }
 
@@ -280,7 +288,7 @@ final class KeptFiles {
             } else {
                 moveIn(from, name, path, stamp, trust, true);
             }
-            return claim(name, claims -> claims.plusUses(isSpare ? 1 : 0).inRound(round.getAsLong()));
+            return claim(name, claims -> claims.plusUses(isSpare ? 1 : 0).inRound(round()));
         });
     }
 
@@ -309,8 +317,12 @@ final class KeptFiles {
         return result.orElse(null);
     }
 
-    private static Kept used(Kept file) {
-        return file.with(file.claims().plusUses(1));
+    private Kept used(Kept added) {
+        return dated(added).with(added.claims().plusUses(1));
+    }
+
+    private Kept dated(Kept file) {
+        return file.verifiedAt(host.manifest().appliedIndex());
     }
 
     /** Requires the lock. */
@@ -463,27 +475,23 @@ final class KeptFiles {
                 .orElse(null);
     }
 
-    /** Takes no lock, because a race can only delay a deletion. */
-    void release(Kept file) {
-        claim(file.name(), claims -> claims.plusUses(-1));
+    /** Takes no lock, because a race can only delay a deletion. Ignores null. */
+    void release(@Nullable Kept file) {
+        if (file != null) {
+            claim(file.name(), claims -> claims.plusUses(-1));
+        }
     }
 
     /**
-     * Promises to hold the file until the current round is over. The caller must call {@link #sync} before it reports the promise.
+     * Promises to hold a file that was verified for {@code put} until the current round is over. The caller must call {@link #sync} before it reports the promise.
      *
      * @return the round, or {@link Kept#NEVER} if the file is missing, stale or not verified on this node
      */
-    long promise(String name) throws StorageException {
+    long promise(FileEntry put) throws StorageException {
+        String name = Names.of(put);
+        UnaryOperator<Kept> promised = file -> file.promisedTo(put, round());
         return locked(
-                name,
-                file -> isTrusted(file)
-                        ? claim(
-                                        name,
-                                        claims -> claims.inRound(round.getAsLong())
-                                                .expected(true))
-                                .claims()
-                                .round()
-                        : Kept.NEVER);
+                name, file -> isTrusted(file) ? update(name, promised).claims().round() : Kept.NEVER);
     }
 
     /** Returns the stamp if the disk has the file unchanged. Otherwise marks the file as doubtful. */
@@ -497,16 +505,12 @@ final class KeptFiles {
 
     /** Records the result of a hash, unless an intact copy has replaced the file. {@code before} is the record from before the file was opened. */
     void verified(Kept before, FilePath path, FileStamp stamp, Trust trust) {
-        update(
-                before.name(),
-                file -> !file.hasFile() || isReplaced(file, before)
-                        ? file
-                        : file.withFile(
-                                        path,
-                                        stamp,
-                                        file.trust() == Trust.VERIFIED ? Trust.VERIFIED : trust,
-                                        file.isLinked())
-                                .with(file.sharing()));
+        update(before.name(), file -> {
+            Trust known = file.trust() == Trust.VERIFIED ? Trust.VERIFIED : trust;
+            return !file.hasFile() || isReplaced(file, before)
+                    ? file
+                    : dated(file.withFile(path, stamp, known, file.isLinked())).with(file.sharing());
+        });
     }
 
     private static boolean isReplaced(Kept file, Kept before) {
@@ -529,25 +533,13 @@ final class KeptFiles {
         doubt(entry.sha256(), inode);
     }
 
-    /**
-     * Marks the other names of these lost files as stale too, unless {@code isRegistered} accepts them. A rejected move leaves such a name,
-     * which a later move must not trust. Does no I/O.
-     */
-    void spreadStale(Stream<Kept> lost, Predicate<Kept> isRegistered) {
-        lost.filter(KeptFiles::isLarge)
-                .collect(Collectors.groupingBy(Kept::sha256, Collectors.mapping(Kept::inode, Collectors.toSet())))
-                .forEach((sha256, inodes) -> withContent(sha256)
-                        .filter(other -> inodes.contains(other.inode()) && !isRegistered.test(other))
-                        .forEach(other -> update(other.name(), Kept::stale)));
-    }
-
     // Publishing. The publisher has one use of each name.
 
     /** A durable copy in {@code partial/} that takes the place of a claimed file on a disk without hard links. */
     record Spare(String name, FileStamp stamp) {}
 
     private boolean isClaimed(@Nullable Kept file) {
-        return file != null && (file.claims().uses() > 1 || file.claims().round() >= round.getAsLong());
+        return file != null && (file.claims().uses() > 1 || file.claims().round() >= round());
     }
 
     /** Returns true if {@link #publish} needs a {@link Spare}. */
@@ -649,7 +641,7 @@ final class KeptFiles {
                 name,
                 file -> change.apply(file.with(Sharing.NONE)
                         .with(file.claims().expected(false).registered(null))),
-                (path, is) -> {});
+                path -> {});
     }
 
     // Removing files.

@@ -18,7 +18,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
-import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -139,10 +138,12 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * Promises to hold these contents until the current round of the manifest is over, if they are complete on this node. Reads no
      * byte, and takes no deleted file. Durable on return.
      *
-     * @param mayLink true if a content above 1 MiB may come from a registered file at another path
+     * @param files the origin and the creation time of each name its put
+     * @param mayTrust false if the caller has verified the files for these puts. If true, only an earlier promise to the same put or a
+     *     registered file counts, which may have another path if it is above 1 MiB
      * @return for each file, in order, the round, or -1 if the file is not complete on this node
      */
-    List<Long> hold(List<FileEntry> files, boolean mayLink) throws StorageException;
+    List<Long> hold(List<FileEntry> files, boolean mayTrust) throws StorageException;
 
     /**
      * Hashes this node's copies of the entry's content until one is intact, which {@link #hold} then promises. A content above 1 MiB may have
@@ -159,7 +160,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Returns true if the entry's bytes are kept without a path, and a view may link them. Does not check the disk. From memory. */
     boolean isKept(FileEntry entry);
 
-    /** Like {@link #isKept}, but false for a deleted or replaced file, which {@link #receive} must hash before it is published again. */
+    /** Like {@link #isKept}, but false for a deleted file and for the bytes of an earlier put, which {@link #receive} must hash first. */
     boolean isPublishable(FileEntry entry);
 
     /** Gives kept files their paths in one step. The paths must differ. Checks the manifest again for each file. */
@@ -215,10 +216,10 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     void watchSwitches(Consumer<Switched> watcher);
 
     /**
-     * Tells {@code watcher} each time that a kept file of a path becomes {@linkplain #isPublishable publishable}, or ceases to be so without being
-     * published. It must not block or do I/O.
+     * Tells {@code watcher} each time that a kept file of a path may have become {@linkplain #isPublishable publishable}, or have ceased to be so
+     * without being published. It must not block or do I/O.
      */
-    void watchKept(BiConsumer<FilePath, Boolean> watcher);
+    void watchKept(Consumer<FilePath> watcher);
 
     // Views.
 

@@ -65,6 +65,7 @@ final class Losses {
 
     private static Kept decided(Kept file, Removed removed) {
         return file.with(removed.entry().path())
+                .afterPut(removed.entry())
                 .with(file.claims().registered(null).withRemoved(removed));
     }
 

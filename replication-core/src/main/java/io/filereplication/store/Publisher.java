@@ -524,7 +524,7 @@ final class Publisher {
             }
             if (bytes != null && isAtPath()) {
                 parts.collector().release(bytes);
-            } else if (bytes != null) {
+            } else {
                 kept.release(bytes);
             }
         }

@@ -230,9 +230,41 @@ final class Puts {
         }
     }
 
+    /** The bytes of a put, wherever they are. */
+    private abstract class Complete implements PendingFile {
+        final FilePath path;
+        final Sha256 sha256;
+        private final long sizeBytes;
+
+        Complete(FilePath path, Sha256 sha256, long sizeBytes) {
+            this.path = path;
+            this.sha256 = sha256;
+            this.sizeBytes = sizeBytes;
+        }
+
+        @Override
+        public FilePath path() {
+            return path;
+        }
+
+        @Override
+        public Sha256 sha256() {
+            return sha256;
+        }
+
+        @Override
+        public long sizeBytes() {
+            return sizeBytes;
+        }
+
+        @Override
+        public void registered(FileEntry entry) {
+            parts.losses().registered(entry);
+        }
+    }
+
     /** A complete file in {@code partial/}, until {@link #sync} has made it durable and moved it to {@code kept/}. */
-    private final class Written implements PendingFile {
-        private final FilePath path;
+    private final class Written extends Complete {
         private final String name;
         private final PrefixDigests content;
         private final Disk.Writer out;
@@ -246,25 +278,10 @@ final class Puts {
         private boolean isOver;
 
         Written(FilePath path, String name, PrefixDigests content, Disk.Writer out) {
-            this.path = path;
+            super(path, content.whole(), content.sizeBytes());
             this.name = name;
             this.content = content;
             this.out = out;
-        }
-
-        @Override
-        public FilePath path() {
-            return path;
-        }
-
-        @Override
-        public Sha256 sha256() {
-            return content.whole();
-        }
-
-        @Override
-        public long sizeBytes() {
-            return content.sizeBytes();
         }
 
         @Override
@@ -313,11 +330,6 @@ final class Puts {
             }
         }
 
-        @Override
-        public void registered(FileEntry entry) {
-            parts.losses().registered(entry);
-        }
-
         /** Deletes the bytes. A second fsync would succeed although the first one lost bytes. */
         private void fail(StorageException why) {
             close();
@@ -339,33 +351,13 @@ final class Puts {
     }
 
     /** A file in {@code kept/}. */
-    private class Durable implements PendingFile {
+    private class Durable extends Complete {
         private final Kept file;
-        private final FilePath path;
-        private final Sha256 sha256;
-        private final long sizeBytes;
         private boolean closed;
 
         Durable(Kept file, FilePath path, Sha256 sha256, long sizeBytes) {
+            super(path, sha256, sizeBytes);
             this.file = file;
-            this.path = path;
-            this.sha256 = sha256;
-            this.sizeBytes = sizeBytes;
-        }
-
-        @Override
-        public FilePath path() {
-            return path;
-        }
-
-        @Override
-        public Sha256 sha256() {
-            return sha256;
-        }
-
-        @Override
-        public long sizeBytes() {
-            return sizeBytes;
         }
 
         @Override
@@ -385,11 +377,6 @@ final class Puts {
                         "Another program has changed " + path
                                 + " on this node before the change was committed: put the file again");
             }
-        }
-
-        @Override
-        public void registered(FileEntry entry) {
-            parts.losses().registered(entry);
         }
 
         @Override
@@ -606,9 +593,7 @@ final class Puts {
         } finally {
             if (result == null) {
                 puts.decrementAndGet();
-                if (file != null) {
-                    kept.release(file);
-                }
+                kept.release(file);
             }
         }
     }
@@ -631,20 +616,18 @@ final class Puts {
     PendingFile keepDeleted(DeletedFile deleted) throws StorageException, InterruptedException {
         FileEntry entry = deleted.entry();
         beginPut(maxPuts);
-        String name = Names.of(entry);
         Kept file = null;
         PrefixDigests content = null;
         try {
             file = reuse.takeBack(deleted);
             PrefixDigests found = file == null ? null : contents.digestsOf(file, entry.path(), entry.sha256());
             // The promise also protects the bytes if this process ends.
-            content = kept.promise(name) == Kept.NEVER ? null : found;
+            content = kept.promise(entry) == Kept.NEVER ? null : found;
+            kept.update(Names.of(entry), promised -> promised.afterPut(entry));
         } finally {
             if (content == null) {
                 puts.decrementAndGet();
-                if (file != null) {
-                    kept.release(file);
-                }
+                kept.release(file);
             }
         }
         if (file == null || content == null) {

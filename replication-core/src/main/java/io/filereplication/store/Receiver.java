@@ -142,9 +142,12 @@ final class Receiver {
         }
         KeptCopy copy = null;
         try {
-            PrefixDigests content = found.trust() != Kept.Trust.VERIFIED
-                    ? contents.hash(found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, Contents.NO_PROGRESS)
-                    : contents.digestsOf(found, entry.path(), entry.sha256());
+            // The link of a move is as good as the published file, which the scrub reads.
+            boolean isLink =
+                    found.trust() == Kept.Trust.VERIFIED && parts.journal().hasInode(entry.sha256(), found.inode());
+            PrefixDigests content = isLink || kept.isVerifiedFor(found, entry)
+                    ? contents.digestsOf(found, entry.path(), entry.sha256())
+                    : contents.hash(found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, Contents.NO_PROGRESS);
             if (content != null && reuse.separate(entry, found)) {
                 copy = new KeptCopy(entry, found, content);
             }
@@ -169,10 +172,10 @@ final class Receiver {
             // All fsyncs come first. An fsync of a new file also writes its directory, which each rename would make
             // dirty again.
             parts.host().scheduler().forEach(all, Store.SYNC_THREADS, Keeping::sync);
-            all.forEach(Keeping::keep);
+            all.stream().filter(file -> file.failure.isEmpty()).forEach(Keeping::keep);
             return all.stream().map(file -> file.failure).toList();
         } finally {
-            all.forEach(Keeping::release);
+            all.forEach(file -> kept.release(file.added));
             files.forEach(file -> file.file().close());
         }
     }
@@ -181,7 +184,7 @@ final class Receiver {
     private final class Keeping {
         private final PartialFile file;
         private final PrefixDigests content;
-        /** The new kept file, which is in use until {@link #release}. */
+        /** The new kept file, which is in use until all files of its batch are kept. */
         private @Nullable Kept added;
 
         private Optional<StorageException> failure = Optional.empty();
@@ -213,9 +216,12 @@ final class Receiver {
             try {
                 if (file instanceof KeptCopy copy) {
                     copy.requireTrusted();
-                } else if (failure.isEmpty()) {
+                } else {
                     add((PartialFiles.Open) file);
                 }
+                // The manifest announces an entry before its applied index reaches it.
+                long index = file.entry().contentLsn().index();
+                kept.update(Names.of(file.entry()), now -> now.verifiedAt(index));
             } catch (StorageException e) {
                 failure = Optional.of(e);
             }
@@ -238,12 +244,6 @@ final class Receiver {
                 kept.doubt(name);
                 throw new StorageException("A peer got corrupt bytes of "
                         + partial.entry().version() + " from this node, so the file will be hashed again");
-            }
-        }
-
-        void release() {
-            if (added != null) {
-                kept.release(added);
             }
         }
     }

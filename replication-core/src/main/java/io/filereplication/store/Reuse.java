@@ -191,11 +191,11 @@ final class Reuse {
     }
 
     /** Nothing reads other kept files, so they may have been damaged long ago. */
-    private boolean isRegistered(Kept file) {
+    boolean isRegistered(Kept file) {
         FilePath path = file.path();
         FileEntry registered = path == null ? null : parts.manifest().get(path);
         return registered != null
-                && file.trust() == Trust.VERIFIED
+                && kept.isVerifiedFor(file, registered)
                 && registered.sha256().equals(file.sha256());
     }
 
@@ -235,12 +235,7 @@ final class Reuse {
     boolean find(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
         boolean isLarge = ContentIndex.covers(entry.sizeBytes());
         Kept linked = link(entry);
-        if (linked == null && isLarge) {
-            linked = linkHashed(entry, Contents.NO_PROGRESS);
-        }
-        if (linked == null) {
-            linked = takeFromTrash(entry, null, Contents.NO_PROGRESS);
-        }
+        linked = linked != null ? linked : linkUnregistered(entry, Contents.NO_PROGRESS);
         if (linked != null) {
             kept.release(linked);
             return true;
@@ -302,7 +297,7 @@ final class Reuse {
                     file != null && contents.hash(file, entry.path(), entry.sha256(), Trust.VERIFIED, progress) != null;
             return isIntact ? file : null;
         } finally {
-            if (file != null && !isIntact) {
+            if (!isIntact) {
                 kept.release(file);
             }
         }
@@ -330,9 +325,7 @@ final class Reuse {
                 }
                 LOG.debug("{} cannot be read for {}", candidate.place(), entry.version(), e);
             } finally {
-                if (file != null) {
-                    kept.release(file);
-                }
+                kept.release(file);
             }
         }
         return null;
@@ -340,7 +333,9 @@ final class Reuse {
 
     /** See {@link LocalFiles#rehash}. */
     boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
-        if (contents.rehashPublished(entry.path(), entry.sha256(), progress)) {
+        PublishedFile published = journal.get(entry.path());
+        if (published != null && contents.rehashPublished(entry.path(), entry.sha256(), progress)) {
+            contents.checkOlderCopy(entry.path(), entry.sha256(), published.stamp());
             return true;
         }
         // A damaged file becomes doubtful under all its names, so each turn gets another one.
@@ -352,7 +347,7 @@ final class Reuse {
             }
             try {
                 if (contents.hash(file, entry.path(), entry.sha256(), Trust.VERIFIED, progress) != null) {
-                    return kept.promise(file.name()) != Kept.NEVER;
+                    return kept.promise(entry) != Kept.NEVER;
                 }
             } catch (StorageException e) {
                 kept.doubt(file.name());
@@ -362,16 +357,20 @@ final class Reuse {
                 kept.release(file);
             }
         }
-        Kept linked = linkHashed(entry, progress);
-        if (linked == null) {
-            linked = takeFromTrash(entry, null, progress);
-        }
+        return promiseAndRelease(linkUnregistered(entry, progress), entry) != Kept.NEVER;
+    }
+
+    /** Hashes and links a kept file or one of the trash. The result is in use until it is released; null if none is intact. */
+    private @Nullable Kept linkUnregistered(FileEntry entry, LongConsumer progress) throws StorageException {
+        Kept linked = ContentIndex.covers(entry.sizeBytes()) ? linkHashed(entry, progress) : null;
+        return linked != null ? linked : takeFromTrash(entry, null, progress);
+    }
+
+    long promiseAndRelease(@Nullable Kept linked, FileEntry put) throws StorageException {
         try {
-            return linked != null && kept.promise(linked.name()) != Kept.NEVER;
+            return linked == null ? Kept.NEVER : kept.promise(put);
         } finally {
-            if (linked != null) {
-                kept.release(linked);
-            }
+            kept.release(linked);
         }
     }
 

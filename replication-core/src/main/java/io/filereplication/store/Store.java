@@ -37,7 +37,6 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Lock;
-import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
@@ -561,15 +560,15 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public List<Long> hold(List<FileEntry> files, boolean mayLink) throws StorageException {
+    public List<Long> hold(List<FileEntry> files, boolean mayTrust) throws StorageException {
         List<Long> rounds = new ArrayList<>(files.size());
         for (FileEntry file : files) {
-            long round = kept.promise(Names.of(file));
+            long round = !mayTrust || isTrusted(file) ? kept.promise(file) : Kept.NEVER;
             if (round < 0) {
                 round = promisePublished(file);
             }
-            if (round < 0 && mayLink) {
-                round = linkAndPromise(file);
+            if (round < 0 && mayTrust) {
+                round = reuse.promiseAndRelease(reuse.link(file), file);
             }
             if (round >= 0) {
                 reuse.held(file);
@@ -583,6 +582,12 @@ public final class Store implements LocalFiles {
     @Override
     public boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
         return reuse.rehash(entry, progress);
+    }
+
+    /** Returns false for the bytes that another put has left, which need a new hash. */
+    private boolean isTrusted(FileEntry put) {
+        Kept file = kept.get(Names.of(put));
+        return file != null && (file.proof().isOf(put) || reuse.isRegistered(file));
     }
 
     /** The promise gets a name of its own, because a program may replace the published file. */
@@ -605,17 +610,6 @@ public final class Store implements LocalFiles {
         }
     }
 
-    private long linkAndPromise(FileEntry entry) throws StorageException {
-        Kept linked = reuse.link(entry);
-        try {
-            return kept.promise(Names.of(entry));
-        } finally {
-            if (linked != null) {
-                kept.release(linked);
-            }
-        }
-    }
-
     @Override
     public long received(FileEntry entry) throws StorageException {
         Seen seen = disk.stat(Names.inPartial(Names.of(entry)));
@@ -635,7 +629,7 @@ public final class Store implements LocalFiles {
     @Override
     public boolean isPublishable(FileEntry entry) {
         Kept file = kept.get(Names.of(entry));
-        return file != null && file.isPublishable() && isKept(file, entry);
+        return file != null && kept.isVerifiedFor(file, entry) && isKept(file, entry);
     }
 
     @Override
@@ -730,7 +724,7 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public void watchKept(BiConsumer<FilePath, Boolean> watcher) {
+    public void watchKept(Consumer<FilePath> watcher) {
         kept.watch(watcher);
     }
 

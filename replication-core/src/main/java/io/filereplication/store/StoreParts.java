@@ -37,7 +37,7 @@ record StoreParts(
             throws StorageException {
         Lock switching = host.scheduler().newLock();
         PartialNames partials = new PartialNames();
-        KeptFiles kept = new KeptFiles(disk, partials, host.scheduler()::newLock, host.round());
+        KeptFiles kept = new KeptFiles(disk, partials, host);
         DigestStore digests = new DigestStore(disk);
         Collector collector = new Collector(disk, journal, kept, partials, digests, host, log, limits);
         return new StoreParts(

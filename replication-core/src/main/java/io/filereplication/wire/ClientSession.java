@@ -36,7 +36,7 @@ public final class ClientSession {
             throw new IllegalArgumentException(
                     "A request to hold " + files.size() + " files, allowed are 1 to " + Protocol.MAX_HELD_FILES);
         }
-        return request(MessageKind.HOLD, files.size(), HoldCodec.write(files), List.of());
+        return request(MessageKind.HOLD, files.size(), HoldCodec.write(files, keys.version), List.of());
     }
 
     /** Creates a snapshot list request. The server retains {@code lease} and the log after it, unless it is null. */

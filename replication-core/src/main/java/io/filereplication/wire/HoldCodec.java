@@ -8,6 +8,7 @@ import io.filereplication.HoldAnswer.State;
 import io.filereplication.Sha256;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -25,6 +26,7 @@ import java.util.TreeMap;
  *  34 + p    size                    8 bytes
  *  42 + p    number of attributes    1 byte
  *            each attribute          key length (1 byte), key, value length (2 bytes), value; UTF-8
+ *            time of the put         8 bytes, milliseconds; from version 2 on
  *
  * The response is one message of kind 11 with the file number ffff. After the header, for each file in the order of the request:
  *   0        state                   1 byte: held, fetching, busy, no room, not wanted
@@ -45,34 +47,30 @@ final class HoldCodec {
     private static final int UPLOAD = 0x4000;
 
     private static final State[] STATES = State.values();
-    private static final int FILE_FIXED_BYTES = 2 + Sha256.BYTES + 8 + 1;
+    private static final int FILE_FIXED_BYTES = 2 + Sha256.BYTES + 8 + 1 + 8;
+    private static final int FIRST_VERSION_WITH_PUT = 2;
 
     private HoldCodec() {}
 
     /** Writes the part of a request between header and tag. */
-    static ByteBuffer write(List<FileToHold> files) {
+    static ByteBuffer write(List<FileToHold> files, int version) {
         int bytes = 0;
         for (FileToHold file : files) {
-            bytes += FILE_FIXED_BYTES + file.path().utf8Length() + bytesOf(file.attributes());
+            bytes += FILE_FIXED_BYTES + file.path().utf8Length();
+            for (Map.Entry<String, String> each : file.attributes().asMap().entrySet()) {
+                bytes += 1 + utf8(each.getKey()).length + 2 + utf8(each.getValue()).length;
+            }
         }
         ByteBuffer out = ByteBuffer.allocate(bytes);
-        files.forEach(file -> write(file, out));
+        files.forEach(file -> write(file, out, version));
         return out.flip();
-    }
-
-    private static int bytesOf(Attributes attributes) {
-        int bytes = 0;
-        for (Map.Entry<String, String> each : attributes.asMap().entrySet()) {
-            bytes += 1 + utf8(each.getKey()).length + 2 + utf8(each.getValue()).length;
-        }
-        return bytes;
     }
 
     private static byte[] utf8(String text) {
         return text.getBytes(StandardCharsets.UTF_8);
     }
 
-    private static void write(FileToHold file, ByteBuffer out) {
+    private static void write(FileToHold file, ByteBuffer out, int version) {
         byte[] path = file.path().toUtf8();
         int flags = (file.mayTrust() ? MAY_TRUST : 0) | (file.isUpload() ? UPLOAD : 0);
         out.putShort((short) (path.length | flags)).put(path);
@@ -85,10 +83,13 @@ final class HoldCodec {
             out.put((byte) keyBytes.length).put(keyBytes);
             out.putShort((short) valueBytes.length).put(valueBytes);
         });
+        if (version >= FIRST_VERSION_WITH_PUT) {
+            out.putLong(file.putAt().toEpochMilli());
+        }
     }
 
     /** Reads the files of a verified request. {@code body} is the part between header and tag. */
-    static List<FileToHold> read(int count, ByteBuffer body) throws WireException {
+    static List<FileToHold> read(int count, ByteBuffer body, int version) throws WireException {
         if (count < 1 || count > Protocol.MAX_HELD_FILES) {
             throw WireException.malformed(
                     "A request to hold " + count + " files, allowed are 1 to " + Protocol.MAX_HELD_FILES);
@@ -96,13 +97,13 @@ final class HoldCodec {
         FieldReader fields = new FieldReader(body);
         List<FileToHold> files = new ArrayList<>(count);
         for (int i = 0; i < count; i++) {
-            files.add(read(fields));
+            files.add(read(fields, version));
         }
         fields.end();
         return files;
     }
 
-    private static FileToHold read(FieldReader fields) throws WireException {
+    private static FileToHold read(FieldReader fields, int version) throws WireException {
         try {
             int lengthAndFlags = fields.u16();
             FilePath path = FilePath.ofUtf8(fields.bytes(lengthAndFlags & ~(MAY_TRUST | UPLOAD)));
@@ -115,7 +116,8 @@ final class HoldCodec {
             }
             boolean mayTrust = (lengthAndFlags & MAY_TRUST) != 0;
             boolean isUpload = (lengthAndFlags & UPLOAD) != 0;
-            return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes), mayTrust, isUpload);
+            Instant putAt = Instant.ofEpochMilli(version >= FIRST_VERSION_WITH_PUT ? fields.i64() : 0);
+            return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes), mayTrust, isUpload, putAt);
         } catch (IllegalArgumentException e) {
             throw WireException.malformed("A request to hold files has an invalid file: " + e.getMessage());
         }

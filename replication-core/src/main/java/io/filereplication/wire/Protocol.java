@@ -3,7 +3,7 @@ package io.filereplication.wire;
 import io.filereplication.PrefixDigests;
 
 /**
- * The constants of protocol version 1. Both sides must agree on them, so none is a setting.
+ * The constants of the protocol. Both sides must agree on them, so none is a setting.
  *
  * <p>All numbers on the wire are big-endian. The class that writes a message also shows its layout: {@code Hello},
  * {@code HelloResponse}, {@code RequestCodec}, {@link ResponseSealer}, {@link Unproven}. {@code KeySchedule} shows how the keys are
@@ -13,7 +13,7 @@ public final class Protocol {
     /** Lowest and highest version that this build supports. */
     public static final int MIN_VERSION = 1;
 
-    public static final int MAX_VERSION = 1;
+    public static final int MAX_VERSION = 2;
     /** Chunk size in bytes, the maximum data of one frame. */
     public static final int CHUNK_BYTES = PrefixDigests.CHUNK_BYTES;
     /** Maximum number of files in one request. */

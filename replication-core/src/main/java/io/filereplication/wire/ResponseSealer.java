@@ -55,7 +55,7 @@ import java.util.Map;
  * <p>Not thread-safe. If several threads seal and send, they must hold one lock for both.
  */
 public final class ResponseSealer {
-    private final SessionKeys keys;
+    final SessionKeys keys;
     private final long counter;
     private final Map<MessageKind, Tagger> taggers = new EnumMap<>(MessageKind.class);
     private long sequence;

@@ -125,21 +125,6 @@ class WriteQuorumTest {
     }
 
     @Test
-    void theHashForAnAbandonedPutDoesNotCountForTheNextOne() {
-        says.put(B, () -> HoldAnswer.fetching(1));
-        put(10).cancel(false);
-        time.advance(Duration.ofSeconds(2));
-        hasRound(B, manifest.round());
-
-        CompletableFuture<Long> next = put(10);
-        assertThat(next).as("after the first response").isNotDone();
-        time.advance(Duration.ofMillis(20));
-
-        assertThat(next).isCompleted();
-        assertThat(put(10)).isCompleted();
-    }
-
-    @Test
     void onlyTheHoldersOfAnExpiredAttemptNeedNoHash() {
         hasRound(B, manifest.round());
         Need expired = need(10, 0, false);

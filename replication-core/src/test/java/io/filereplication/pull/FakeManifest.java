@@ -21,6 +21,9 @@ import org.jspecify.annotations.Nullable;
 
 /** A manifest in memory that a test fills. It remembers all versions and notifies one listener. */
 final class FakeManifest extends MapManifest {
+    /** The creation time of each entry. */
+    static final Instant CREATED = Instant.ofEpochSecond(100);
+
     private final Map<Lsn, FileEntry> history = new LinkedHashMap<>();
     private @Nullable ManifestListener listener;
 
@@ -110,7 +113,7 @@ final class FakeManifest extends MapManifest {
 
     /** Returns an entry for a snapshot, which {@link #install} then installs. */
     static FileEntry entry(FilePath path, byte[] content, NodeId origin, Lsn lsn) {
-        return new FileEntry(path, digest(content), content.length, origin, Instant.EPOCH, Attributes.NONE, lsn, lsn);
+        return new FileEntry(path, digest(content), content.length, origin, CREATED, Attributes.NONE, lsn, lsn);
     }
 
     void unsettle() {

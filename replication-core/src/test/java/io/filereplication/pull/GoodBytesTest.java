@@ -11,9 +11,11 @@ import io.filereplication.FilePath;
 import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.HoldAnswer.State;
+import io.filereplication.Lsn;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PendingFile;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
@@ -26,6 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class GoodBytesTest {
     private static final int SMALL = 10;
     private static final int LARGE = (1 << 20) + 1;
+    private static final Instant EARLIER = FakeManifest.CREATED.minusMillis(1);
     private static final FilePath OTHER = FilePath.of("other");
 
     private final OneNode node = new OneNode().started();
@@ -55,6 +58,23 @@ class GoodBytesTest {
 
     private FileToHold file() {
         return new FileToHold(PATH, FakeManifest.digest(content), content.length, Attributes.NONE);
+    }
+
+    private FileToHold putAt(Instant time) {
+        return new FileToHold(PATH, FakeManifest.digest(content), content.length, Attributes.NONE, false, false, time);
+    }
+
+    private void holdNewFile(int size, Instant putAt) {
+        publish(FilePath.of("first"), 1); // no file that was held has the log index 0
+        content = new byte[size];
+        node.fetcher.has(A, content);
+        assertThat(hold(putAt(putAt))).isEqualTo(State.HELD);
+        node.fetcher.asked.clear();
+    }
+
+    private void damageKeptFile() {
+        node.files.disk.rot(
+                ".filereplication/kept/" + node.files.disk.ownNames("kept").get(0), 0);
     }
 
     private HoldAnswer request(FileToHold file) {
@@ -184,6 +204,121 @@ class GoodBytesTest {
         assertThat(request(file()).state()).isEqualTo(State.FETCHING);
     }
 
+    enum Commit {
+        ALONE,
+        IN_A_CHANGE,
+        IN_A_SNAPSHOT
+    }
+
+    private FileEntry commit(Commit how) {
+        return switch (how) {
+            case ALONE -> node.manifest.register(PATH, content, A);
+            case IN_A_CHANGE ->
+                node.manifest
+                        .change(List.of(PATH.value(), OTHER.value()), content, A, List.of())
+                        .get(0);
+            case IN_A_SNAPSHOT -> {
+                FileEntry entry = FakeManifest.entry(PATH, content, A, new Lsn(50, 0));
+                node.manifest.install(50, List.of(entry));
+                yield entry;
+            }
+        };
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        SMALL + ", ALONE",
+        SMALL + ", IN_A_CHANGE",
+        SMALL + ", IN_A_SNAPSHOT",
+        LARGE + ", ALONE",
+        LARGE + ", IN_A_CHANGE",
+        LARGE + ", IN_A_SNAPSHOT"
+    })
+    void aMemberThatALaterPutDoesNotAskHashesTheBytesOfAFailedPut(int size, Commit how) {
+        holdNewFile(size, EARLIER);
+        damageKeptFile();
+
+        commit(how);
+        node.advance(Duration.ofSeconds(5));
+
+        node.manifest.all().forEach(node::assertHere);
+    }
+
+    @Test
+    void thePutOfAnotherOriginInTheSameMillisecondIsAnotherPut() {
+        holdNewFile(SMALL, FakeManifest.CREATED);
+        damageKeptFile();
+
+        FileEntry entry = node.manifest.register(PATH, content, OneNode.B);
+        node.run();
+
+        node.assertHere(entry);
+    }
+
+    @Test
+    void aRestoreHasTheOriginAndTheTimeOfItsPutButNotItsHash() {
+        holdNewFile(SMALL, FakeManifest.CREATED);
+        commit(Commit.ALONE);
+        node.manifest.delete(PATH);
+        node.run();
+        damageKeptFile();
+
+        FileEntry restored = commit(Commit.ALONE);
+        node.run();
+
+        node.assertHere(restored);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {SMALL, LARGE})
+    void aHolderReadsNothingForAnotherRoundOrForTheCommitOfThePut(int size) {
+        holdNewFile(size, FakeManifest.CREATED);
+        node.files.disk.failReads(name -> name.contains("kept/"));
+        node.manifest.round(9);
+
+        assertThat(request(putAt(FakeManifest.CREATED).withTrust(true))).isEqualTo(HoldAnswer.held(9, size));
+        assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void theIntactBytesOfAnOlderBuildsPutAreNotFetchedAgain() {
+        holdNewFile(LARGE, Instant.EPOCH);
+
+        assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void aMoveTrustsNoBytesOfAFailedPut() {
+        holdNewFile(LARGE, EARLIER);
+        damageKeptFile();
+
+        assertThat(hold(putAt(FakeManifest.CREATED).trusting())).isEqualTo(State.HELD);
+
+        assertSurvivesTheOrigin();
+    }
+
+    @Test
+    void theHashForAnAbandonedPutDoesNotCountForTheNextOne() {
+        publish(PATH, LARGE);
+        request(putAt(EARLIER));
+        node.run();
+
+        assertThat(request(putAt(FakeManifest.CREATED)).state()).isEqualTo(State.FETCHING);
+    }
+
+    @Test
+    void theHashOfThePublishedFileDoesNotCountForASecondCopy() {
+        publish(PATH, SMALL);
+        node.files.put(PATH, content);
+        damageKeptFile();
+
+        assertThat(hold(putAt(FakeManifest.CREATED))).isEqualTo(State.HELD);
+        node.manifest.delete(PATH);
+        node.run();
+
+        assertSurvivesTheOrigin();
+    }
+
     /** Otherwise the put would give up a member that hashes a huge file. */
     @Test
     void hashedBytesCountAsProgress() {
@@ -227,8 +362,7 @@ class GoodBytesTest {
         node.manifest.delete(PATH);
         node.run();
         hold(file());
-        node.files.disk.rot(
-                ".filereplication/kept/" + node.files.disk.ownNames("kept").get(0), 0);
+        damageKeptFile();
 
         node.files.put(PATH, content);
 

@@ -395,13 +395,14 @@ final class ClaimsTest {
 
     @Test
     void eachChangeOfWhatCanBePublishedIsAnEvent() throws Exception {
+        apply(FIRST);
         List<Boolean> events = new ArrayList<>();
-        store.watchKept((path, isPublishable) -> events.add(isPublishable));
+        store.watchKept(path -> events.add(store.isPublishable(FIRST)));
         put(store, "a", ONE);
         store.doubt(A, FIRST.sha256());
         store.rehash(FIRST, bytes -> {});
 
-        assertThat(events).containsExactly(true, false, true);
+        assertThat(events).startsWith(true, false, true).containsOnlyOnce(false);
     }
 
     @Test

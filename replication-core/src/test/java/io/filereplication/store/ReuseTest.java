@@ -611,7 +611,7 @@ final class ReuseTest {
         byte[] recipe = Recipe.of(List.of(parts)).array();
         FileEntry held = entry(Recipe.pathFor(target.path()).value(), recipe, 0);
         store.keep(List.of(StoreFixture.receive(store, held, recipe)));
-        assertThat(hold(held)).isTrue();
+        assertThat(store.hold(List.of(held), false)).containsExactly(fixture.manifest.round());
         return target;
     }
 

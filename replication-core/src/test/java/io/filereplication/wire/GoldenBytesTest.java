@@ -12,6 +12,7 @@ import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.wire.KeySchedule.Ends;
 import java.nio.ByteBuffer;
+import java.time.Instant;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -19,7 +20,7 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
-/** The bytes of protocol version 1. If this test fails, the protocol has changed, and other builds refuse the messages. */
+/** The bytes of protocol version 1, and the one field that version 2 adds. If this test fails, the protocol has changed, and other builds refuse the messages. */
 class GoldenBytesTest {
     private static final KeySchedule SCHEDULE = new KeySchedule(
             new ClusterSecret("k1", Wired.SECRET), new Ends(Wired.CLUSTER, Wired.GROUP, Wired.CLIENT, Wired.SERVER));
@@ -52,9 +53,9 @@ class GoldenBytesTest {
         byte[] answer = HelloResponse.write(
                 hello(), SERVER_NONCE, new SessionId(5, 6), 1, SCHEDULE.helloResponseKey(CLIENT_NONCE, SERVER_NONCE));
         assertThat(hex(ByteBuffer.wrap(answer)))
-                .isEqualTo("46524550" + "01" + "02" + "01" + "01" + "50".repeat(32) + "0000000000000005"
+                .isEqualTo("46524550" + "01" + "02" + "01" + "02" + "50".repeat(32) + "0000000000000005"
                         + "0000000000000006" + "01"
-                        + "455aa5d2d204469dc023ca0d7fcb825eb8b7b575cb1d7b048ff2f9ad0f35268a");
+                        + "15cef06351095fb2bd59f2747619d2eb468037ea65237a74e89c82521bf906fc");
     }
 
     /** Returns the ninth request of a session, because its counter is 9. */
@@ -90,8 +91,20 @@ class GoldenBytesTest {
     @Test
     void offerOfAnUpload() {
         FileToHold upload = new FileToHold(FilePath.of("a/b"), Wired.sha256(3), 1 << 20, Attributes.NONE, false, true);
-        assertThat(hex(HoldCodec.write(List.of(upload))))
+        assertThat(hex(HoldCodec.write(List.of(upload), 1)))
                 .isEqualTo("4003" + "612f62" + "03".repeat(32) + "0000000000100000" + "00");
+    }
+
+    @Test
+    void onlyVersion2NamesThePutOfAFileToHold() throws WireException {
+        Instant putAt = Instant.ofEpochMilli(0x0102);
+        FileToHold file = new FileToHold(FilePath.of("a/b"), Wired.sha256(3), 10, Attributes.NONE, false, false, putAt);
+        String common = "0003" + "612f62" + "03".repeat(32) + "000000000000000a" + "00";
+
+        assertThat(hex(HoldCodec.write(List.of(file), 1))).isEqualTo(common);
+        assertThat(hex(HoldCodec.write(List.of(file), 2))).isEqualTo(common + "0000000000000102");
+        assertThat(HoldCodec.read(1, HoldCodec.write(List.of(file), 1), 1)).containsExactly(file.plain());
+        assertThat(HoldCodec.read(1, HoldCodec.write(List.of(file), 2), 2)).containsExactly(file);
     }
 
     @Test

@@ -3,6 +3,9 @@ package io.filereplication.wire;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.wire.KeySchedule.Ends;
@@ -10,6 +13,7 @@ import io.filereplication.wire.ServerSessions.HelloResult;
 import io.filereplication.wire.WireException.Kind;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.time.Instant;
 import java.util.Arrays;
 import java.util.List;
 import java.util.function.UnaryOperator;
@@ -137,15 +141,31 @@ class HandshakeTest {
 
     @Test
     void buildsWithoutACommonVersionSaySo() throws WireException {
-        ClientHandshake newer = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 2, 3);
+        ClientHandshake newer = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 3, 4);
 
         assertThat(wired.server.handleHello(newer.hello()).opensSession()).isFalse();
         assertThatThrownBy(() ->
                         newer.complete(wired.server.handleHello(newer.hello()).response()))
                 .is(Wired.ofKind(Kind.NO_COMMON_VERSION))
-                .hasMessageContaining("2 to 3")
-                .hasMessageContaining("1 to 1");
+                .hasMessageContaining("3 to 4")
+                .hasMessageContaining("1 to 2");
         assertThat(wired.server.unproven()).isZero();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, 0", "2, 7"})
+    void aHoldRequestNamesItsPutIfBothBuildsCan(int highest, long millis) throws WireException {
+        ClientHandshake handshake = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 1, highest);
+        ClientSession session =
+                handshake.complete(wired.server.handleHello(handshake.hello()).response());
+        FileToHold file = new FileToHold(
+                FilePath.of("a"), Wired.sha256(3), 10, Attributes.NONE, false, false, Instant.ofEpochMilli(7));
+
+        assertThat(wired.server
+                        .open(session.hold(List.of(file, file)).message())
+                        .filesToHold())
+                .extracting(held -> held.putAt().toEpochMilli())
+                .containsExactly(millis, millis);
     }
 
     /** Even a peer that knows the secret cannot make a build use an older version than necessary. */
@@ -284,11 +304,11 @@ class HandshakeTest {
         SessionKeys keys = new KeySchedule(
                         new ClusterSecret("k1", Wired.SECRET),
                         new Ends(Wired.CLUSTER, Wired.GROUP, Wired.CLIENT, Wired.SERVER))
-                .sessionKeys(1, Hello.read(handshake.hello()).nonce(), answer.nonce(), answer.sessionId());
+                .sessionKeys(2, Hello.read(handshake.hello()).nonce(), answer.nonce(), answer.sessionId());
 
-        ByteBuffer newer = Wired.request(Wired.session(2, answer.sessionId(), keys));
+        ByteBuffer newer = Wired.request(Wired.session(3, answer.sessionId(), keys));
         assertThat(wired.server.open(newer).hasSessionsVersion()).isFalse();
-        ClientSession ours = Wired.session(1, answer.sessionId(), keys);
+        ClientSession ours = Wired.session(2, answer.sessionId(), keys);
         ByteBuffer withUsedCounter = Wired.request(ours);
         assertThatThrownBy(() -> wired.server.open(withUsedCounter)).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.open(Wired.request(ours)).hasSessionsVersion()).isTrue();

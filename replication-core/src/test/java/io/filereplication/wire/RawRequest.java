@@ -23,10 +23,10 @@ final class RawRequest {
         this(node.server(), node.id, random);
     }
 
-    /** Opens a session with a server that has the credentials of {@code self}. */
+    /** Opens a session of version 1 with a server that has the credentials of {@code self}. */
     RawRequest(FileServer server, NodeId self, Random random) throws IOException, WireException {
         this.server = server;
-        ByteBuffer hello = new ClientHandshake(ServingNode.credentials(CLIENT), self, random).hello();
+        ByteBuffer hello = new ClientHandshake(ServingNode.credentials(CLIENT), self, random, 1, 1).hello();
         HelloResponse answer = HelloResponse.read(serve(hello).get(0));
         this.id = answer.sessionId();
         this.keys = new KeySchedule(

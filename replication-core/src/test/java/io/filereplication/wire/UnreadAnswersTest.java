@@ -119,7 +119,7 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
     @Test
     void aHelloIsAnsweredWhileThoseWithoutACommonVersionAreNotRead() throws Exception {
         State state = state();
-        byte[] newer = Wired.copy(new ClientHandshake(ServingNode.credentials(CLIENT), SERVER, random, 2, 3).hello());
+        byte[] newer = Wired.copy(new ClientHandshake(ServingNode.credentials(CLIENT), SERVER, random, 3, 4).hello());
 
         whileUnread(times(10, newer), () -> {
             assertThat(node.capacity.usage().helloAnswers()).isZero();
