@@ -40,7 +40,7 @@ public abstract class ChangeDraft implements FileChange {
     private final Set<FilePath> moved = new LinkedHashSet<>();
 
     /** The targets of moves and restores, whose files keep an earlier creation time. */
-    private final Set<FilePath> older = new HashSet<>();
+    final Set<FilePath> older = new HashSet<>();
 
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
     private ByteString application = ByteString.EMPTY;

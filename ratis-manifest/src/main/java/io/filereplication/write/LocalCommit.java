@@ -202,8 +202,8 @@ final class LocalCommit {
     private Need needOf(List<Change.Put> puts) {
         Need holders = new Need(draft.copiesOr(node.copies()), isPartOfTree || puts.size() > Protocol.MAX_HELD_FILES);
         for (Change.Put put : puts) {
-            // A move or a restore keeps an old creation time, which would not tell it from its repetition.
-            Instant at = put.createdAt().isBefore(openedAt) ? openedAt : put.createdAt();
+            // This time names the put. The creation time of a move or a restore would also name its repetition.
+            Instant at = draft.older.contains(put.path()) ? openedAt : put.createdAt();
             var file = new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes(), false, false, at);
             holders.add(reused.contains(put.path()) ? file.trusting() : file, counted.contains(put.path()));
         }

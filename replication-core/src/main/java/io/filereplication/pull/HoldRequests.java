@@ -218,7 +218,10 @@ final class HoldRequests {
             }
             item.await(hold, parts.nanoTime());
             item.endsUpload = pulls.prefetches.has(item.entry);
-            recent.remove(new Content(item.entry));
+            Hold last = recent.remove(new Content(item.entry));
+            if (last != null && last != hold && last.puts.size() < Pulls.MAX_HOLDS) {
+                hold.puts.addAll(last.puts); // otherwise two equal puts could replace each other's result for ever
+            }
             if (item.isSmall() && !isBatch && !hold.isRunning) {
                 direct.add(hold);
             } else if (!hold.isRegistered) {
@@ -264,7 +267,7 @@ final class HoldRequests {
             Hold latest = hold.isRunning ? hold : failed;
             return () -> fetching(item, latest);
         }
-        return this::queued;
+        return () -> HoldAnswer.queued(parts.counters().pulledBytes());
     }
 
     /** The response for a hold that has ended during this request. */
@@ -274,13 +277,9 @@ final class HoldRequests {
         }
         recent.remove(new Content(hold.entry), hold); // a failure is reported once
         if (outcome.verdict() == null) {
-            return queued();
+            return HoldAnswer.queued(parts.counters().pulledBytes());
         }
         return outcome.verdict() == Verdict.NO_ROOM ? HoldAnswer.NO_ROOM : HoldAnswer.BUSY;
-    }
-
-    private HoldAnswer queued() {
-        return HoldAnswer.queued(parts.counters().pulledBytes());
     }
 
     private HoldAnswer fetching(Item item, @Nullable Hold hold) {

@@ -541,7 +541,7 @@ final class Pulls {
                 .toList()) {
             if (changes.awaits(pull.entry)) {
                 onKept(pull); // a change began meanwhile
-                onKeptChanged(pull.path()); // a single file ignores this event
+                onKeptChanged(pull.path()); // its file may have become doubtful while it waited alone
             } else if (taken.putIfAbsent(pull.path(), pull.entry) == null) {
                 become(pull, Stage.PUBLISHING, "its switch begins");
             }

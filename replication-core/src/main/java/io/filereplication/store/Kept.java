@@ -28,6 +28,7 @@ record Kept(
     /** The round of files that were never promised. */
     static final long NEVER = -1;
 
+    /** In ascending order. */
     enum Trust {
         /** The name has no file. Claims can outlast a file, and can precede one. */
         ABSENT,

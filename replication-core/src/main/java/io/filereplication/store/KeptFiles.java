@@ -166,8 +166,8 @@ final class KeptFiles {
     }
 
     /** Returns true if the file was verified for the put of {@code entry}, or after its commit. Each put of this node verifies its own copy. */
-    boolean isVerifiedFor(Kept file, FileEntry entry) {
-        return file.trust() == Trust.VERIFIED
+    boolean isVerifiedFor(Kept file, FileEntry entry, Trust least) {
+        return file.trust().compareTo(least) >= 0
                 && (file.proof().isOf(entry)
                         || file.proof().index() >= entry.contentLsn().index()
                         || entry.originNodeId().equals(host.self()));

@@ -157,10 +157,10 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Number of bytes of the entry's content received so far. */
     long received(FileEntry entry) throws StorageException;
 
-    /** Returns true if the entry's bytes are kept without a path, and a view may link them. Does not check the disk. From memory. */
+    /** Returns true if the entry's bytes are kept without a path, and were verified for this entry, so a view may link them. Does not check the disk. From memory. */
     boolean isKept(FileEntry entry);
 
-    /** Like {@link #isKept}, but false for a deleted file and for the bytes of an earlier put, which {@link #receive} must hash first. */
+    /** Like {@link #isKept}, but false for a deleted or replaced file, which {@link #receive} must hash before it is published again. */
     boolean isPublishable(FileEntry entry);
 
     /** Gives kept files their paths in one step. The paths must differ. Checks the manifest again for each file. */

@@ -145,7 +145,7 @@ final class Receiver {
             // The link of a move is as good as the published file, which the scrub reads.
             boolean isLink =
                     found.trust() == Kept.Trust.VERIFIED && parts.journal().hasInode(entry.sha256(), found.inode());
-            PrefixDigests content = isLink || kept.isVerifiedFor(found, entry)
+            PrefixDigests content = isLink || kept.isVerifiedFor(found, entry, Kept.Trust.VERIFIED)
                     ? contents.digestsOf(found, entry.path(), entry.sha256())
                     : contents.hash(found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, Contents.NO_PROGRESS);
             if (content != null && reuse.separate(entry, found)) {

@@ -195,7 +195,7 @@ final class Reuse {
         FilePath path = file.path();
         FileEntry registered = path == null ? null : parts.manifest().get(path);
         return registered != null
-                && kept.isVerifiedFor(file, registered)
+                && kept.isVerifiedFor(file, registered, Trust.VERIFIED)
                 && registered.sha256().equals(file.sha256());
     }
 
@@ -236,11 +236,9 @@ final class Reuse {
         boolean isLarge = ContentIndex.covers(entry.sizeBytes());
         Kept linked = link(entry);
         linked = linked != null ? linked : linkUnregistered(entry, Contents.NO_PROGRESS);
-        if (linked != null) {
-            kept.release(linked);
-            return true;
-        }
-        return isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry, mayBeArriving)));
+        kept.release(linked);
+        return linked != null
+                || (isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry, mayBeArriving))));
     }
 
     /** Hashes and keeps a file that has lost its path. The result is in use until it is released; null if no intact copy is left. */

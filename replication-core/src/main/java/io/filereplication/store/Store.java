@@ -618,18 +618,18 @@ public final class Store implements LocalFiles {
 
     @Override
     public boolean isKept(FileEntry entry) {
-        Kept file = kept.get(Names.of(entry));
-        return file != null && isKept(file, entry);
+        return isKept(entry, Kept.Trust.STALE);
     }
 
-    private static boolean isKept(Kept file, FileEntry entry) {
-        return file.stamp() != null && file.sizeBytes() == entry.sizeBytes() && file.isDecided();
+    private boolean isKept(FileEntry entry, Kept.Trust least) {
+        Kept file = kept.get(Names.of(entry));
+        boolean fits = file != null && file.sizeBytes() == entry.sizeBytes() && file.isDecided();
+        return file != null && fits && kept.isVerifiedFor(file, entry, least);
     }
 
     @Override
     public boolean isPublishable(FileEntry entry) {
-        Kept file = kept.get(Names.of(entry));
-        return file != null && kept.isVerifiedFor(file, entry) && isKept(file, entry);
+        return isKept(entry, Kept.Trust.VERIFIED);
     }
 
     @Override
@@ -679,6 +679,8 @@ public final class Store implements LocalFiles {
 
     @Override
     public void attributesChanged(FileEntry entry) {
+        // The filter may want the file only now, and the bytes may be those of an earlier, failed put.
+        kept.update(Names.of(entry), file -> file.claims().uses() > 0 || journal.has(entry) ? file : file.stale());
         attributes.add(entry);
     }
 

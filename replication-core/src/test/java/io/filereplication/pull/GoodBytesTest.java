@@ -319,6 +319,31 @@ class GoodBytesTest {
         assertSurvivesTheOrigin();
     }
 
+    @Test
+    void twoEqualPutsThatPollInTurnsBothGetTheirPromise() {
+        publish(PATH, LARGE);
+        request(putAt(EARLIER));
+        node.run();
+        request(putAt(FakeManifest.CREATED));
+        node.run();
+
+        assertThat(request(putAt(EARLIER)).state()).isEqualTo(State.HELD);
+        assertThat(request(putAt(FakeManifest.CREATED)).state()).isEqualTo(State.HELD);
+    }
+
+    @Test
+    void aViewOfADeletedVersionTakesNoBytesOfAFailedPut() {
+        holdNewFile(SMALL, EARLIER);
+        node.puller.pause();
+        FileEntry entry = commit(Commit.ALONE);
+
+        try (PinnedFiles view = node.puller.pin(List.of(entry))) {
+            node.manifest.delete(PATH);
+            node.run();
+            assertThat(view.firstMissing()).isEqualTo(entry);
+        }
+    }
+
     /** Otherwise the put would give up a member that hashes a huge file. */
     @Test
     void hashedBytesCountAsProgress() {

@@ -394,6 +394,17 @@ final class ClaimsTest {
     }
 
     @Test
+    void newAttributesNeedANewHashOfAnUnpublishedFile() throws Exception {
+        apply(FIRST);
+        hold(FIRST, ONE);
+        assertThat(store.isPublishable(FIRST)).isTrue();
+
+        store.attributesChanged(FIRST);
+
+        assertThat(store.isPublishable(FIRST)).isFalse();
+    }
+
+    @Test
     void eachChangeOfWhatCanBePublishedIsAnEvent() throws Exception {
         apply(FIRST);
         List<Boolean> events = new ArrayList<>();
