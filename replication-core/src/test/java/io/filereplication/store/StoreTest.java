@@ -328,7 +328,8 @@ final class StoreTest {
         }
         restart();
         unused = put(store, "d/a", ONE);
-        assertThat(store.isKept(entry("d/a", ONE, 1))).isTrue();
+        assertThat(store.isKept(entry("d/a", ONE, 1, store.parts.host().self())))
+                .isTrue();
     }
 
     private List<String> removedToPublish(FileEntry entry, byte[] content) throws StorageException {
