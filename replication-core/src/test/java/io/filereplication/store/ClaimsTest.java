@@ -413,7 +413,7 @@ final class ClaimsTest {
         store.doubt(A, FIRST.sha256());
         store.rehash(FIRST, bytes -> {});
 
-        assertThat(events).startsWith(true, false, true).containsOnlyOnce(false);
+        assertThat(events).containsExactly(true, false, true, true); // the last one is the promise
     }
 
     @Test
