@@ -357,8 +357,8 @@ public final class TrashRequests {
                     .setReason(reason)
                     .setFiles(emptied.files())
                     .setBytes(emptied.bytes())
-                    .setRemainingFiles(
-                            emptied.remainingFiles() + removals.pending().size())
+                    .setRemainingFiles(Math.max(
+                            emptied.remainingFiles(), removals.pending().size()))
                     .build();
         }
 

@@ -207,8 +207,8 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public void recordSkippedLosses() {
-        files.recordSkippedLosses();
+    public void snapshotInstalled() {
+        files.snapshotInstalled();
     }
 
     @Override

@@ -37,7 +37,7 @@ final class SimulatedDisk implements Disk {
     private final Faults faults;
     private final SimulatedNode node;
     private final MemoryDisk disk;
-    /** The names that a task has just linked to another kept file. It deletes such a link if that file was replaced meanwhile. */
+    /** The names that a task has just linked to another kept file, or to a path that was replaced during the call. It deletes a link to a file that it did not mean. */
     private final Map<String, Task> unconfirmed = new HashMap<>();
 
     SimulatedDisk(SimulatedNode node) {
@@ -235,6 +235,7 @@ final class SimulatedDisk implements Disk {
 
     @Override
     public void link(String name, String other) throws StorageException {
+        long meant = disk.inodeOrZero(name);
         giveName("link", name, other, () -> {
             if (node.world().variant().makesRoomFirst() && !name.startsWith(OWN)) {
                 disk.rename(name, other);
@@ -242,7 +243,7 @@ final class SimulatedDisk implements Disk {
             } else {
                 disk.link(name, other);
             }
-            if (name.startsWith(KEPT) && other.startsWith(KEPT)) {
+            if (other.startsWith(KEPT) && (name.startsWith(KEPT) || disk.inodeOrZero(other) != meant)) {
                 unconfirmed.put(other, kernel.current());
             }
             if (!name.startsWith(OWN) && other.startsWith(KEPT)) {

@@ -453,6 +453,32 @@ final class FileChangeTest {
 
     /** An operator deleted the kept bytes. */
     @Test
+    void twoRestoresOfAFileFromTheFutureAreTwoPutsForTheHolders() throws Exception {
+        FileEntry old = put(A, "1");
+        FileEntry backedUp = new FileEntry(
+                B,
+                old.sha256(),
+                old.sizeBytes(),
+                OTHER,
+                old.createdAt().plusSeconds(1_000_000),
+                Attributes.NONE,
+                old.contentLsn(),
+                old.lsn());
+        node.voters = Set.of(OneNodesFiles.SELF, OTHER);
+
+        for (int i = 0; i < 2; i++) {
+            var bytes = Channels.newChannel(new ByteArrayInputStream(new byte[] {'1'}));
+            var restored = commit(node.files.change().restore(backedUp, bytes));
+            node.time.advance(CALL.multipliedBy(2));
+            assertThat(restored).isCompletedExceptionally();
+        }
+
+        assertThat(node.toHold.stream().map(FileToHold::putAt).distinct())
+                .hasSize(2)
+                .doesNotContain(backedUp.createdAt());
+    }
+
+    @Test
     void aFileWhoseBytesAreGoneIsNotRestored() throws Exception {
         put(A, "1");
         assertThat(commit(node.files.change().delete(A))).isCompleted();

@@ -267,17 +267,17 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
+        // A replaced version whose fetch has begun becomes an unfinished change, and this change queues behind it.
+        List<FileEntry> begun = overwritten.stream()
+                .filter(old -> pulls.hasBegun(old) && !changes.has(old.path()))
+                .toList();
+        begun.forEach(old -> changes.changed(new PendingChanges.State().put(old)));
         // The store must know the old entries and the change before anything is removed or published.
         files.deregistered(
                 overwritten.isEmpty()
                         ? deletes
                         : Stream.concat(deletes.stream(), overwritten.stream()).toList(),
                 puts);
-        // A replaced version whose fetch has begun becomes an unfinished change, and this change queues behind it.
-        List<FileEntry> begun = overwritten.stream()
-                .filter(old -> pulls.hasBegun(old) && !changes.has(old.path()))
-                .toList();
-        begun.forEach(old -> changes.changed(new PendingChanges.State().put(old)));
         boolean removesNow = isPulling() && !follow(puts, deletes);
         readiness.postChange(() -> {
             // The owner may have ended such a pull just before, because it saw the new entry in the manifest.
@@ -318,7 +318,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                     LOG,
                     "this node is more than {} paths behind: readers may see part of a change until it has caught up",
                     ScanPass.MAX_CHANGING);
-            replaced();
+            compare();
             return false;
         }
         changes.changed(change);
@@ -337,8 +337,13 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     /** Starts a new scan, which finds missing files and files to remove. */
     @Override
     public void replaced() {
+        files.snapshotInstalled();
+        owner.work(files::recordLosses);
+        compare();
+    }
+
+    private void compare() {
         changes.compare();
-        owner.work(files::recordSkippedLosses);
         readiness.postSnapshot(scans::restart);
         owner.work(() -> parts.waiters().paths().forEach(this::endOutdatedPuts));
     }

@@ -40,7 +40,7 @@ final class ChangedAttributes {
             }
         }
         if (isFirst) {
-            parts.host().scheduler().executeSoon(this::lockAndRecord);
+            parts.host().scheduler().executeSoon(() -> parts.runBetweenSwitches(this::record));
         }
     }
 
@@ -48,15 +48,6 @@ final class ChangedAttributes {
         Collection<FileEntry> taken = waiting.values();
         waiting = new LinkedHashMap<>();
         return taken;
-    }
-
-    private void lockAndRecord() {
-        parts.switching().lock();
-        try {
-            record();
-        } finally {
-            parts.switching().unlock();
-        }
     }
 
     /** Records the waiting attributes. Requires the store's lock. */

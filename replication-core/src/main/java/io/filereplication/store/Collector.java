@@ -30,6 +30,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
@@ -208,11 +209,6 @@ final class Collector {
         return published != null && Names.of(published.entry()).equals(file.name());
     }
 
-    private boolean isRegistered(Kept file) {
-        FileEntry entry = file.path() == null ? null : host.manifest().get(file.path());
-        return entry != null && entry.sha256().equals(file.sha256());
-    }
-
     /**
      * Returns true if the file has the bytes of an entry that is missing here and is registered or part of an unfinished change. A removed file
      * is also needed until it has lost its path.
@@ -238,18 +234,14 @@ final class Collector {
 
     /** File names of all registered and wanted entries that are missing here. */
     private Set<String> missing() {
-        Set<String> names = new HashSet<>();
-        FilePath after = null;
         ManifestView manifest = host.manifest();
-        for (List<FileEntry> page = manifest.page(null, PAGE); !page.isEmpty(); page = manifest.page(after, PAGE)) {
-            for (FileEntry entry : page) {
-                if (isMissing(entry)) {
-                    names.add(Names.of(entry));
-                }
-                after = entry.path();
-            }
-        }
-        return names;
+        UnaryOperator<List<FileEntry>> following =
+                page -> manifest.page(page.get(page.size() - 1).path(), PAGE);
+        return Stream.iterate(manifest.page(null, PAGE), page -> !page.isEmpty(), following)
+                .flatMap(List::stream)
+                .filter(this::isMissing)
+                .map(Names::of)
+                .collect(Collectors.toSet());
     }
 
     // Collections. Files whose deletion fails stay for the next one.
@@ -284,11 +276,7 @@ final class Collector {
         var unused = collect(() -> {});
     }
 
-    private interface Preparation {
-        void run() throws StorageException;
-    }
-
-    private List<Kept> collect(Preparation first) throws StorageException {
+    private List<Kept> collect(StoreParts.Action<StorageException> first) throws StorageException {
         collecting.lock();
         try {
             isQueued.set(false);
@@ -432,7 +420,7 @@ final class Collector {
     private boolean remove(Kept file, long round, @Nullable String place) {
         Predicate<Kept> may = now -> now.isFree(round)
                 && Objects.equals(now.removed(), file.removed())
-                && (now.claims().entry() == null || isRegistered(now))
+                && (now.claims().entry() == null || now.entryIn(host.manifest()) != null)
                 && (now.path() == null || !isNeeded(now, name -> true));
         try {
             if (!kept.removeIf(file.name(), may, place)) {
@@ -475,6 +463,7 @@ final class Collector {
                 each -> each.startsWith(directory) || each.value().equals(path);
         Predicate<Kept> mayBeMeant = file -> file.path() == null || isMeant.test(file.path());
         List<Removed> waiting;
+        List<Removed> discarded;
         // A slow member gets a file after its deletion, and a failed restore leaves a link.
         List<Kept> unlisted = List.of();
         LongSummaryStatistics sizes;
@@ -489,24 +478,23 @@ final class Collector {
             waiting = losses.all()
                     .filter(file -> isMeant.test(file.entry().path()))
                     .toList();
-            losses.discard(isMeant);
+            discarded = losses.discard(isMeant);
             sizes = trash.empty(path, isMeant);
         } finally {
             collecting.unlock();
         }
-        Predicate<Removed> remains = file -> Stream.ofNullable(kept.get(file.name()))
-                .anyMatch(now -> file.discarded().equals(now.removed()));
         List<String> others = unlisted.stream().map(Kept::name).toList();
         // The files of a put that is under way are none of the trash's.
-        LongSupplier remaining = () -> waiting.stream().filter(remains).count()
-                + others.stream()
-                        .map(kept::get)
-                        .filter(now -> now != null
-                                && !isSpared(now)
-                                && now.claims().uses() == 0
-                                && !isSecondName(now)
-                                && !isNeeded(now, name -> false))
-                        .count();
+        LongSupplier remaining =
+                () -> discarded.stream().filter(losses::remains).count()
+                        + others.stream()
+                                .map(kept::get)
+                                .filter(now -> now != null
+                                        && !isSpared(now)
+                                        && now.claims().uses() == 0
+                                        && !isSecondName(now)
+                                        && !isNeeded(now, name -> false))
+                                .count();
         Deadline deadline = new Deadline(host.scheduler(), timeout);
         while (remaining.getAsLong() > 0 && isAllowed()) {
             hurry();
@@ -517,7 +505,7 @@ final class Collector {
         }
         disk.sync(Names.KEPT);
         waiting.stream()
-                .filter(file -> file.isLost() && !remains.test(file))
+                .filter(file -> file.isLost() && !losses.remains(file))
                 .forEach(file -> sizes.accept(file.entry().sizeBytes()));
         return new Emptied(sizes.getCount(), sizes.getSum(), remaining.getAsLong());
     }
@@ -563,10 +551,7 @@ final class Collector {
     /** Cancels the next collection, because the scheduler may serve other groups for longer. */
     synchronized void close() {
         isClosed = true;
-        Next planned = takeNext();
-        if (planned != null) {
-            planned.timer().cancel();
-        }
+        Stream.ofNullable(takeNext()).forEach(planned -> planned.timer().cancel());
     }
 
     private synchronized @Nullable Next takeNext() {

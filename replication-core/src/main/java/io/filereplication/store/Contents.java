@@ -41,7 +41,6 @@ final class Contents {
     private final DigestStore digests;
     private final ForeignFiles foreign;
     private final FileHasher hasher;
-    private final Lock switching;
     /** Held while digests are rebuilt, so that the requests for the ranges of one file hash it once. */
     private final Lock rebuilding;
 
@@ -53,7 +52,6 @@ final class Contents {
         this.digests = parts.digests();
         this.foreign = parts.foreign();
         this.hasher = parts.hasher();
-        this.switching = parts.switching();
         this.rebuilding = parts.host().scheduler().newLock();
     }
 
@@ -168,7 +166,7 @@ final class Contents {
             checkOlderCopy(path, content, found.stamp());
             kept.release(copy(path, content));
         }
-        switching.lockInterruptibly();
+        parts.switching().lockInterruptibly();
         try {
             Seen seen = disk.stat(path.value());
             // A move to a twin keeps the stamp.
@@ -177,7 +175,7 @@ final class Contents {
             }
             return conclude(entry, found);
         } finally {
-            switching.unlock();
+            parts.switching().unlock();
         }
     }
 
@@ -265,15 +263,12 @@ final class Contents {
     }
 
     private void doubtPublished(FilePath path, Sha256 sha256) throws StorageException {
-        switching.lock();
-        try {
+        parts.runBetweenSwitches(() -> {
             PublishedFile known = journal.get(path);
             if (known != null && !known.isDoubted() && known.entry().sha256().equals(sha256)) {
                 doubt(known);
             }
-        } finally {
-            switching.unlock();
-        }
+        });
     }
 
     /** Marks all names of a file as doubtful, so that {@link Reuse} does not take the damage to another path. */
@@ -283,17 +278,14 @@ final class Contents {
             return;
         }
         List<FileEntry> doubted = new ArrayList<>();
-        switching.lock();
-        try {
+        parts.runBetweenSwitches(() -> {
             for (PublishedFile file : journal.withInode(sha256, stamp.inode())) {
                 if (!file.isDoubted()) {
                     doubt(file);
                     doubted.add(file.entry());
                 }
             }
-        } finally {
-            switching.unlock();
-        }
+        });
         for (FileEntry entry : doubted) {
             FileEntry registered = parts.manifest().get(entry.path());
             if (registered != null && registered.hasContentOf(entry)) {

@@ -2,6 +2,7 @@ package io.filereplication.store;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.disk.FileStamp;
@@ -162,6 +163,20 @@ record Kept(
     Kept afterPut(FileEntry ended) {
         long index = Math.max(proof.index(), ended.contentLsn().index());
         return proof.isOf(ended) ? with(new Proof(index, null, Instant.EPOCH)) : this;
+    }
+
+    /** A snapshot can hide the end of the promised put, and a later put that has changed only the attributes. */
+    Kept afterSnapshot(ManifestView manifest) {
+        FileEntry current = entryIn(manifest);
+        boolean isOlder = current != null && proof.index() < current.lsn().index();
+        return with(isOlder ? Proof.NONE : new Proof(proof.index(), null, Instant.EPOCH));
+    }
+
+    /** Returns the entry of the path if it has this content. */
+    @Nullable
+    FileEntry entryIn(ManifestView manifest) {
+        FileEntry entry = path == null ? null : manifest.get(path);
+        return entry != null && Names.of(entry).equals(name) ? entry : null;
     }
 
     Kept stale() {

@@ -158,6 +158,11 @@ final class KeptFiles {
         return records().filter(Kept::hasFile);
     }
 
+    @Nullable
+    Kept recordOf(String name) {
+        return records.get(name);
+    }
+
     /** Returns the current record of a name that has a file, or null. */
     @Nullable
     Kept get(String name) {

@@ -194,8 +194,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Makes the decisions of {@link #deregistered} durable, which otherwise happens soon. Call this before a snapshot ends the replay of their entries. */
     void recordLosses();
 
-    /** Finds the unpublished files whose loss an installed snapshot has skipped, and makes that durable. After a restart, they would look like garbage. */
-    void recordSkippedLosses();
+    /** Finds the losses and the puts that a snapshot may have skipped. From memory. Without {@link #recordLosses}, the lost files look like garbage after a restart. */
+    void snapshotInstalled();
 
     /** Tells the store the new attributes of a file, for a later restore. Never blocks. */
     void attributesChanged(FileEntry entry);

@@ -83,8 +83,9 @@ final class Losses {
         List<Kept> unpublished = new ArrayList<>();
         for (FileEntry entry : old) {
             Removed removed = removed(entry, !isMoved.test(entry));
-            boolean isPublished = journal.isChanging(entry.path()) || journal.lists(entry);
-            boolean isNoted = isPublished && (kept.size() < MAX_RECORDS || !removed.isLost());
+            boolean isAwaited = !journal.lists(entry) && isAwaited(entry);
+            boolean isPublished = isAtPath(entry);
+            boolean isNoted = (isAwaited || isPublished) && (kept.size() < MAX_RECORDS || !removed.isLost());
             if (isJournaled && !isPublished) {
                 kept.claim(removed.name(), claims -> claims.registered(null));
                 continue;
@@ -158,9 +159,7 @@ final class Losses {
 
     /** Compares a record with the manifest, which may have changed without an announcement. Returns the current record. */
     Kept review(Kept file) {
-        FilePath path = file.path();
-        FileEntry current = path == null ? null : manifest.get(path);
-        FileEntry same = current != null && Names.of(current).equals(file.name()) ? current : null;
+        FileEntry same = file.entryIn(manifest);
         FileEntry entry = file.claims().entry();
         Removed removed = file.removed();
         if (entry != null && same == null) {
@@ -173,7 +172,7 @@ final class Losses {
             return now;
         }
         boolean isBack = same != null && journal.has(same);
-        if (removed != null && (isBack || !(file.hasFile() || isAtPath(removed)))) {
+        if (removed != null && (isBack || !hasOrGetsFile(file, removed))) {
             return kept.update(
                     file.name(),
                     known -> known.equals(file) ? file.with(file.claims().withRemoved(null)) : known);
@@ -185,8 +184,20 @@ final class Losses {
     }
 
     /** Returns true if the switch that takes the file's path is still to come, or is running. */
-    boolean isAtPath(Removed file) {
-        return journal.isChanging(file.entry().path()) || journal.lists(file.entry());
+    private boolean isAtPath(FileEntry entry) {
+        return journal.isChanging(entry.path()) || journal.lists(entry);
+    }
+
+    /** A slow member fetches and publishes a version after its loss, if an unfinished change needs it. */
+    private boolean isAwaited(FileEntry entry) {
+        return host.wanted().awaited(entry.path()).stream()
+                .anyMatch(awaited -> awaited.contentLsn().equals(entry.contentLsn()));
+    }
+
+    /** The checks follow the order in which a file moves. */
+    private boolean hasOrGetsFile(Kept file, Removed removed) {
+        FileEntry entry = removed.entry();
+        return file.hasFile() || isAwaited(entry) || isAtPath(entry) || kept.get(file.name()) != null;
     }
 
     // The trash as users see it: a lost file belongs to it while it waits in kept/.
@@ -196,16 +207,23 @@ final class Losses {
         return kept.all().map(Kept::removed).filter(file -> file != null && !journal.lists(file.entry()));
     }
 
-    /** Keeps the lost files of these paths out of the trash. That includes published ones, because a slow switch can publish a version after its loss. */
-    void discard(Predicate<FilePath> isMeant) {
-        kept.records()
+    /** Keeps the lost files of these paths out of the trash, also those that are still published or awaited. Returns the former decisions. */
+    List<Removed> discard(Predicate<FilePath> isMeant) {
+        List<Removed> meant = kept.records()
                 .map(Kept::removed)
                 .filter(file -> file != null && isMeant.test(file.entry().path()))
-                .forEach(file -> {
-                    kept.claim(
-                            file.name(), now -> file.equals(now.removed()) ? now.withRemoved(file.discarded()) : now);
-                    journal.writeLater(file.discarded());
-                });
+                .toList();
+        for (Removed file : meant) {
+            kept.claim(file.name(), now -> file.isSameAs(now.removed()) ? now.withRemoved(file.discarded()) : now);
+            journal.writeLater(file.discarded());
+        }
+        return meant;
+    }
+
+    /** Returns true until the bytes of a discarded file are gone for good. Before that, a restart could take them for lost again. */
+    boolean remains(Removed file) {
+        Kept now = kept.recordOf(file.name());
+        return now != null && file.isSameAs(now.removed()) && hasOrGetsFile(now, file);
     }
 
     private Stream<DeletedFile> waiting() {

@@ -4,6 +4,7 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.disk.Names;
 import java.time.Instant;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An entry that was deleted or replaced. {@link Losses} decides what becomes of its bytes.
@@ -35,6 +36,11 @@ record Removed(DeletedFile file, boolean isLost) {
     /** Returns true if this is about {@code other}, or about a later registration of its content. */
     boolean covers(FileEntry other) {
         return !other.contentLsn().isAfter(entry().contentLsn());
+    }
+
+    /** Ignores the time, which the switch that takes the path sets again. */
+    boolean isSameAs(@Nullable Removed other) {
+        return other != null && other.entry().equals(entry());
     }
 
     FileEntry entry() {

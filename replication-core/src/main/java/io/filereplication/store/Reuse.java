@@ -192,11 +192,8 @@ final class Reuse {
 
     /** Nothing reads other kept files, so they may have been damaged long ago. */
     boolean isRegistered(Kept file) {
-        FilePath path = file.path();
-        FileEntry registered = path == null ? null : parts.manifest().get(path);
-        return registered != null
-                && kept.isVerifiedFor(file, registered, Trust.VERIFIED)
-                && registered.sha256().equals(file.sha256());
+        FileEntry registered = file.entryIn(parts.manifest());
+        return registered != null && kept.isVerifiedFor(file, registered, Trust.VERIFIED);
     }
 
     private @Nullable Kept link(Part content, FilePath path, Sharing sharing, Predicate<Kept> counts)
@@ -613,12 +610,7 @@ final class Reuse {
     private Kept replace(String partialName, String name, FilePath path, FileStamp stamp, boolean isLinked)
             throws StorageException {
         // A running switch may have read the stamp of the older file.
-        parts.switching().lock();
-        try {
-            return kept.replace(partialName, name, path, stamp, isLinked);
-        } finally {
-            parts.switching().unlock();
-        }
+        return parts.betweenSwitches(() -> kept.replace(partialName, name, path, stamp, isLinked));
     }
 
     // Recipes.

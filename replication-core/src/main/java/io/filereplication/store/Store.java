@@ -180,14 +180,9 @@ public final class Store implements LocalFiles {
     /** Logs a warning about foreign files in the store's own directories. The store ignores these files. */
     private void nameForeignFiles() throws StorageException {
         List<String> foreign = new ArrayList<>();
-        for (String name : disk.list(Names.OWN)) {
-            if (Journal.isForeign(name)) {
-                foreign.add(Names.OWN + "/" + name);
-            }
-        }
-        for (String directory : List.of(Names.PARTIAL, Names.KEPT, Names.DIGESTS)) {
+        for (String directory : List.of(Names.OWN, Names.PARTIAL, Names.KEPT, Names.DIGESTS)) {
             for (String name : disk.list(directory)) {
-                if (!Names.isOwn(directory, name)) {
+                if (directory.equals(Names.OWN) ? Journal.isForeign(name) : !Names.isOwn(directory, name)) {
                     foreign.add(directory + "/" + name);
                 }
             }
@@ -224,12 +219,7 @@ public final class Store implements LocalFiles {
             return contents.lookUp(entry);
         }
         // The running switch may take the file, although its content is registered again.
-        switching.lock();
-        try {
-            return contents.lookUp(entry);
-        } finally {
-            switching.unlock();
-        }
+        return parts.betweenSwitches(() -> contents.lookUp(entry));
     }
 
     @Override
@@ -319,12 +309,8 @@ public final class Store implements LocalFiles {
         if ((file == null || file.stamp() == null) && !journal.isChanging(path)) {
             return readPublished(path, sha256, sizeBytes);
         }
-        switching.lock();
-        try {
-            return readPublishedOrKept(path, sha256, sizeBytes);
-        } finally {
-            switching.unlock();
-        }
+        return parts.betweenSwitches(() -> Optional.ofNullable(readPublishedOrKept(path, sha256, sizeBytes)))
+                .orElse(null);
     }
 
     private Disk.@Nullable Reader readPublished(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
@@ -414,15 +400,12 @@ public final class Store implements LocalFiles {
 
     @Override
     public void opened() throws StorageException {
-        switching.lock();
-        try {
+        parts.runBetweenSwitches(() -> {
             if (distrust() == null) {
                 compareHistories();
             }
             collector.opened();
-        } finally {
-            switching.unlock();
-        }
+        });
     }
 
     private void compareHistories() throws StorageException {
@@ -523,13 +506,10 @@ public final class Store implements LocalFiles {
 
     @Override
     public void trust() throws StorageException {
-        switching.lock();
-        try {
+        parts.runBetweenSwitches(() -> {
             note(Map.of(Note.DISTRUST, "", Note.HISTORY, String.valueOf(manifest.history())));
             ofNewHistory.clear();
-        } finally {
-            switching.unlock();
-        }
+        });
     }
 
     // Changes.
@@ -710,9 +690,9 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public void recordSkippedLosses() {
+    public void snapshotInstalled() {
         losses.reviewUnpublished();
-        recordLosses();
+        kept.all().forEach(file -> kept.update(file.name(), known -> known.afterSnapshot(manifest)));
     }
 
     @Override
@@ -734,14 +714,8 @@ public final class Store implements LocalFiles {
 
     @Override
     public List<FileEntry> allPublished() {
-        switching.lock();
-        try {
-            return journal.published().values().stream()
-                    .map(PublishedFile::entry)
-                    .toList();
-        } finally {
-            switching.unlock();
-        }
+        return parts.betweenSwitches(() ->
+                journal.published().values().stream().map(PublishedFile::entry).toList());
     }
 
     @Override
@@ -780,12 +754,8 @@ public final class Store implements LocalFiles {
 
     @Override
     public long[] inodes(List<FileEntry> files) {
-        switching.lock();
-        try {
-            return files.stream().mapToLong(this::inodeOf).toArray();
-        } finally {
-            switching.unlock();
-        }
+        return parts.betweenSwitches(
+                () -> files.stream().mapToLong(this::inodeOf).toArray());
     }
 
     private long inodeOf(FileEntry file) {
@@ -880,12 +850,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public void recordScrub(String progress) throws StorageException {
-        switching.lock();
-        try {
-            note(Map.of(Note.SCRUB, progress));
-        } finally {
-            switching.unlock();
-        }
+        parts.runBetweenSwitches(() -> note(Map.of(Note.SCRUB, progress)));
     }
 
     @Override

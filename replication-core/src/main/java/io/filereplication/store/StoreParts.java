@@ -57,6 +57,31 @@ record StoreParts(
                 new CopyOnWriteArrayList<>());
     }
 
+    interface Query<T, E extends Exception> {
+        T get() throws E;
+    }
+
+    interface Action<E extends Exception> {
+        void run() throws E;
+    }
+
+    /** Waits for the running switch, and lets no other begin. */
+    <T, E extends Exception> T betweenSwitches(Query<T, E> query) throws E {
+        switching.lock();
+        try {
+            return query.get();
+        } finally {
+            switching.unlock();
+        }
+    }
+
+    <E extends Exception> void runBetweenSwitches(Action<E> action) throws E {
+        betweenSwitches(() -> {
+            action.run();
+            return true;
+        });
+    }
+
     /** See {@link LocalFiles#watchSwitches}. Requires {@link #switching}. */
     void announce(Switched effect) {
         watchers.forEach(watcher -> watcher.accept(effect));

@@ -594,6 +594,11 @@ public final class MemoryDisk implements Disk {
         return Objects.requireNonNull(names.get(path.value()), path.value()).id;
     }
 
+    public synchronized long inodeOrZero(String name) {
+        Node node = names.get(name);
+        return node == null ? 0 : node.id;
+    }
+
     /** Returns the number of files and directories. A file with several names counts once. */
     public synchronized int usedInodes() {
         return Set.copyOf(names.values()).size();

@@ -270,6 +270,21 @@ class GoodBytesTest {
     }
 
     @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aRestoreGetsItsOwnHashIfASnapshotHidesThePutAndTheDelete(boolean hidesRestore) {
+        holdNewFile(SMALL, FakeManifest.CREATED);
+        damageKeptFile();
+        if (!hidesRestore) {
+            node.manifest.install(40, List.of());
+        }
+
+        FileEntry restored = commit(hidesRestore ? Commit.IN_A_SNAPSHOT : Commit.ALONE);
+        node.advance(Duration.ofSeconds(5));
+
+        node.assertHere(restored);
+    }
+
+    @ParameterizedTest
     @ValueSource(ints = {SMALL, LARGE})
     void aHolderReadsNothingForAnotherRoundOrForTheCommitOfThePut(int size) {
         holdNewFile(size, FakeManifest.CREATED);

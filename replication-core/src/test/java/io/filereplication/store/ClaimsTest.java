@@ -11,6 +11,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.Lsn;
 import io.filereplication.StorageException;
 import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.Disk;
@@ -274,13 +275,46 @@ final class ClaimsTest {
     void aLostVersionThatHasItsPathWhileTheTrashIsEmptiedNeverGetsThere() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         apply(SECOND);
-        store.emptyTrash("a", Duration.ZERO);
+        assertThat(store.emptyTrash("a", Duration.ZERO).remainingFiles()).isOne();
         StoreFixture.publish(store, SECOND, TWO);
         assertThat(trash()).isEmpty();
 
         disk = disk.losePower();
         start();
         assertThat(trash()).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aLostVersionThatArrivesLateEntersOnlyATrashThatWasNotEmptied(boolean isEmptied) throws Exception {
+        apply(FIRST);
+        fixture.awaited.add(FIRST);
+        apply(SECOND);
+        store.collect();
+        if (isEmptied) {
+            assertThat(store.emptyTrash("a", Duration.ZERO).remainingFiles()).isOne();
+        }
+
+        store.keep(List.of(StoreFixture.receive(store, FIRST, ONE)));
+        store.change(List.of(FIRST), List.of(), () -> true);
+        assertThat(disk.bytes("a")).isEqualTo(ONE);
+        fixture.awaited.clear();
+        StoreFixture.publish(store, SECOND, TWO);
+        disk = disk.losePower();
+        start();
+
+        assertThat(trash()).isEqualTo(isEmptied ? List.of() : List.of(FIRST));
+    }
+
+    @Test
+    void aLostVersionThatNeverArrivesLeavesNoRecord() throws Exception {
+        apply(FIRST);
+        fixture.awaited.add(FIRST);
+        apply(SECOND);
+        fixture.awaited.clear();
+
+        assertThat(store.emptyTrash("a", Duration.ZERO)).isEqualTo(new LocalFiles.Emptied(0, 0, 0));
+        assertThat(store.parts.kept().size()).isZero();
     }
 
     @Test
@@ -402,6 +436,27 @@ final class ClaimsTest {
         store.attributesChanged(FIRST);
 
         assertThat(store.isPublishable(FIRST)).isFalse();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 9})
+    void afterASnapshotAHashCountsOnlyIfTheAttributesAreOlder(int changedAt) throws Exception {
+        apply(FIRST);
+        hold(FIRST, ONE);
+        FileEntry current = new FileEntry(
+                A,
+                FIRST.sha256(),
+                FIRST.sizeBytes(),
+                FIRST.originNodeId(),
+                FIRST.createdAt(),
+                FIRST.attributes(),
+                FIRST.contentLsn(),
+                new Lsn(changedAt, 0));
+        fixture.manifest.register(current);
+
+        store.snapshotInstalled();
+
+        assertThat(store.isPublishable(current)).isEqualTo(changedAt == 1);
     }
 
     @Test

@@ -57,12 +57,27 @@ public final class StoreFixture {
 
     final List<Long> endedRounds = new ArrayList<>();
 
+    /** The files of unfinished changes. */
+    final List<FileEntry> awaited = new ArrayList<>();
+
     Store open(Disk disk) throws StorageException {
         StoreHost host = new StoreHost(
                 GROUP,
                 SELF,
                 manifest,
-                entry -> wantsAll || entry.originNodeId().equals(SELF),
+                new StoreHost.Wanted() {
+                    @Override
+                    public boolean wants(FileEntry entry) {
+                        return wantsAll || entry.originNodeId().equals(SELF);
+                    }
+
+                    @Override
+                    public List<FileEntry> awaited(FilePath path) {
+                        return awaited.stream()
+                                .filter(entry -> entry.path().equals(path))
+                                .toList();
+                    }
+                },
                 round -> {
                     endedRounds.add(round);
                     manifest.round(round + 1);
