@@ -343,6 +343,7 @@ public final class TrashRequests {
                     path.isEmpty() ? "the trash" : "the trash at " + pathOf(path),
                     emptied.files(),
                     emptied.bytes());
+            var unused = removals.isOver(); // files may have lost their paths meanwhile
             String reason = "";
             if (!isCurrent) {
                 reason = "it lags behind the log, and may have missed deletes";
@@ -350,7 +351,7 @@ public final class TrashRequests {
                 reason = "it has not yet removed or replaced "
                         + removals.pending().get(0).path();
             } else if (emptied.remainingFiles() > 0) {
-                reason = "a log entry or a view may still need files, which are deleted as soon as possible";
+                reason = "a log entry, a view or a slow or paused pull may still need files, which are deleted later";
             }
             return EmptiedProto.newBuilder()
                     .setOutcome((reason.isEmpty() ? Outcome.EMPTIED : Outcome.INCOMPLETE).name())

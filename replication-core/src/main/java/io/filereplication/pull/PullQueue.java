@@ -143,7 +143,7 @@ final class PullQueue {
             // requests,
             // so that a relay has begun a file when the next member needs it.
             first = line.byTurn.values().stream()
-                    .filter(pull -> holdOf(pull).isAwaited(nowNanos))
+                    .filter(pull -> Objects.requireNonNull(pull.hold()).isAwaited(nowNanos))
                     .findFirst()
                     .orElse(first);
         }
@@ -174,9 +174,5 @@ final class PullQueue {
             }
         }
         return batch;
-    }
-
-    private static Hold holdOf(Pull pull) {
-        return Objects.requireNonNull(pull.hold());
     }
 }

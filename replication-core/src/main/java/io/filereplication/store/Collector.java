@@ -218,14 +218,12 @@ final class Collector {
         if (path == null) {
             return isMissing.test(file.name());
         }
-        FileEntry entry = host.manifest().get(path);
-        return (entry != null && isMissing(entry, file))
+        FileEntry entry = file.entryIn(host.manifest());
+        return (entry != null && isMissing(entry))
                 || (file.removed() != null && journal.lists(file.removed().entry()))
-                || host.wanted().awaited(path).stream().anyMatch(awaited -> isMissing(awaited, file));
-    }
-
-    private boolean isMissing(FileEntry entry, Kept file) {
-        return isMissing(entry) && Names.of(entry).equals(file.name());
+                || host.wanted().awaited(path).stream()
+                        .anyMatch(awaited ->
+                                isMissing(awaited) && Names.of(awaited).equals(file.name()));
     }
 
     private boolean isMissing(FileEntry entry) {

@@ -162,14 +162,11 @@ record Kept(
     /** A restore of {@code ended} may have the same origin and creation time, so only the index tells the two apart. */
     Kept afterPut(FileEntry ended) {
         long index = Math.max(proof.index(), ended.contentLsn().index());
-        return proof.isOf(ended) ? with(new Proof(index, null, Instant.EPOCH)) : this;
+        return proof.isOf(ended) ? withoutPut(index) : this;
     }
 
-    /** A snapshot can hide the end of the promised put, and a later put that has changed only the attributes. */
-    Kept afterSnapshot(ManifestView manifest) {
-        FileEntry current = entryIn(manifest);
-        boolean isOlder = current != null && proof.index() < current.lsn().index();
-        return with(isOlder ? Proof.NONE : new Proof(proof.index(), null, Instant.EPOCH));
+    Kept withoutPut(long index) {
+        return with(new Proof(index, null, Instant.EPOCH));
     }
 
     /** Returns the entry of the path if it has this content. */

@@ -310,7 +310,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      *
      * @param files the number of files that are gone
      * @param bytes their size
-     * @param remainingFiles the files that are still on the disk, because a log entry or a view may need them. They go as soon as possible
+     * @param remainingFiles the files that are still on the disk or on their way to it, because a log entry or a view may need them. They go as soon as possible
      */
     record Emptied(long files, long bytes, long remainingFiles) {}
 

@@ -85,7 +85,7 @@ final class Losses {
             Removed removed = removed(entry, !isMoved.test(entry));
             boolean isAwaited = !journal.lists(entry) && isAwaited(entry);
             boolean isPublished = isAtPath(entry);
-            boolean isNoted = (isAwaited || isPublished) && (kept.size() < MAX_RECORDS || !removed.isLost());
+            boolean isNoted = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.isLost()));
             if (isJournaled && !isPublished) {
                 kept.claim(removed.name(), claims -> claims.registered(null));
                 continue;

@@ -62,16 +62,13 @@ final class Receiver {
                     tries++) {
                 file = keptCopy(entry, name);
             }
-            if (file == null) {
-                if (prefetched != null) {
-                    // The sync reports any failed write, so the caller need not hash the bytes again.
-                    prefetched.sync();
-                    disk.rename(Names.inPartial(Names.of(prefetched.entry())), Names.inPartial(name));
-                    prefetched.close();
-                }
-                file = open(entry, name, parts.space().reserve(bytesToReserve(entry, name)));
+            if (file == null && prefetched != null) {
+                // The sync reports any failed write, so the caller need not hash the bytes again.
+                prefetched.sync();
+                disk.rename(Names.inPartial(Names.of(prefetched.entry())), Names.inPartial(name));
+                prefetched.close();
             }
-            return file;
+            return file != null ? file : open(entry, name, parts.space().reserve(bytesToReserve(entry, name)));
         } catch (Throwable e) {
             parts.partials().end(name);
             throw e;

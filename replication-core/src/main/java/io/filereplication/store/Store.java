@@ -87,7 +87,6 @@ public final class Store implements LocalFiles {
     private final KeptFiles kept;
     private final Losses losses;
     private final Collector collector;
-    private final ForeignFiles foreign;
     private final NodeLog log;
     private final Lock switching;
     private final Contents contents;
@@ -110,7 +109,6 @@ public final class Store implements LocalFiles {
         this.kept = parts.kept();
         this.losses = parts.losses();
         this.collector = parts.collector();
-        this.foreign = parts.foreign();
         this.log = parts.log();
         this.switching = parts.switching();
         this.begunMillis = parts.now();
@@ -266,8 +264,8 @@ public final class Store implements LocalFiles {
                 && seen.isFile()
                 && seen.stamp().sizeBytes() == sizeBytes
                 && !isOther
-                && !foreign.isOther(path, sha256, seen.stamp())
-                && !foreign.isUnreadable(path, seen.stamp());
+                && !parts.foreign().isOther(path, sha256, seen.stamp())
+                && !parts.foreign().isUnreadable(path, seen.stamp());
         if (mayBe) {
             return new Opening.NotReady();
         }
@@ -660,7 +658,7 @@ public final class Store implements LocalFiles {
     @Override
     public void attributesChanged(FileEntry entry) {
         // The filter may want the file only now, and the bytes may be those of an earlier, failed put.
-        kept.update(Names.of(entry), file -> file.claims().uses() > 0 || journal.has(entry) ? file : file.stale());
+        kept.update(Names.of(entry), file -> stale(file, entry));
         attributes.add(entry);
     }
 
@@ -692,7 +690,20 @@ public final class Store implements LocalFiles {
     @Override
     public void snapshotInstalled() {
         losses.reviewUnpublished();
-        kept.all().forEach(file -> kept.update(file.name(), known -> known.afterSnapshot(manifest)));
+        kept.all().forEach(file -> kept.update(file.name(), this::afterSnapshot));
+    }
+
+    /** A snapshot can hide the end of the promised put, and a later put that has changed only the attributes. */
+    private Kept afterSnapshot(Kept file) {
+        FileEntry entry = file.entryIn(manifest);
+        long index = file.proof().index();
+        return entry == null || index >= entry.lsn().index()
+                ? file.withoutPut(index)
+                : stale(file, entry).withoutPut(-1);
+    }
+
+    private Kept stale(Kept file, FileEntry entry) {
+        return file.claims().uses() > 0 || journal.has(entry) ? file : file.stale();
     }
 
     @Override

@@ -439,15 +439,15 @@ final class ClaimsTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {1, 9})
-    void afterASnapshotAHashCountsOnlyIfTheAttributesAreOlder(int changedAt) throws Exception {
+    @CsvSource({"1, true", "1, false", "9, true", "9, false"})
+    void afterASnapshotAHashCountsOnlyIfTheAttributesAreOlder(int changedAt, boolean isOwn) throws Exception {
         apply(FIRST);
         hold(FIRST, ONE);
         FileEntry current = new FileEntry(
                 A,
                 FIRST.sha256(),
                 FIRST.sizeBytes(),
-                FIRST.originNodeId(),
+                isOwn ? StoreFixture.SELF : FIRST.originNodeId(),
                 FIRST.createdAt(),
                 FIRST.attributes(),
                 FIRST.contentLsn(),
