@@ -492,7 +492,8 @@ final class Promises {
                 && !(installedAt > loss.step() && hasTwin(entry))
                 && !isUnknownToAllHolders(loss)
                 && committed.get(entry.version()) > excusedUntil
-                && world.nodes().stream().noneMatch(node -> node.wasDamaged(entry.path()))
+                && world.nodes().stream()
+                        .noneMatch(node -> node.wasDamaged(entry.path()) || node.hasRottedThroughLink(nameOf(entry)))
                 && emptyings.stream().noneMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());
     }
 

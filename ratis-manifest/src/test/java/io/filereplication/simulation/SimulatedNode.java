@@ -89,6 +89,8 @@ final class SimulatedNode {
     /** The paths whose file was ever damaged, taken away or overwritten, and the last step at which that happened to any. */
     private final Set<FilePath> damaged = new HashSet<>();
 
+    private final Set<String> rottenLinks = new HashSet<>();
+
     private long damagedAt = -1;
     private final List<Overwritten> overwritten = new ArrayList<>();
     /** The overwritten paths whose registration is committed, but not applied here. */
@@ -453,10 +455,21 @@ final class SimulatedNode {
         return damaged.contains(path);
     }
 
+    /** True if this name in {@code kept/} or in the trash was a hard link to a published file when that rotted. */
+    boolean hasRottedThroughLink(String name) {
+        return rottenLinks.stream().anyMatch(link -> link.endsWith(name));
+    }
+
     /** Flips a bit of a published file, without its stamp showing it. */
     void rot(FilePath path, int offset) {
         damage(path);
         disk.rot(path.value(), offset);
+        for (String directory : List.of("kept", "trash")) {
+            disk.ownNames(directory).stream()
+                    .filter(name -> disk.inodeOrZero(FilePath.RESERVED_SEGMENT + "/" + directory + "/" + name)
+                            == disk.inode(path))
+                    .forEach(rottenLinks::add);
+        }
         rotten.add(disk.bytes(path.value()));
         rottenAtPath.add(disk.bytes(path.value()));
         if (toVerify.containsKey(path)) {
