@@ -605,7 +605,11 @@ final class Checks {
     String unserved() {
         for (SimulatedNode server : world.nodes()) {
             for (FileEntry entry : world.log().head().entries().values()) {
-                boolean isServed = hasToServe(server) && isHere(server, entry);
+                // A file that was registered in place has its path before the node has applied its entry.
+                FileEntry applied = seen(server).manifest.get(entry.path());
+                boolean isOnlyPlaced =
+                        server.inPlace().contains(entry.sha256()) && (applied == null || !applied.hasContentOf(entry));
+                boolean isServed = hasToServe(server) && isHere(server, entry) && !isOnlyPlaced;
                 for (SimulatedNode other : isServed ? world.nodes() : List.<SimulatedNode>of()) {
                     if (!other.hasFailedLog() && other.wants(entry) && !isHere(other, entry)) {
                         return other + " does not get " + entry + " from " + server + ", whose log has failed";
