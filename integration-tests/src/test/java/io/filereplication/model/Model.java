@@ -52,6 +52,9 @@ final class Model {
         boolean mayHaveOtherAttributes;
         /** How often the path has lost this content before. The trash may have each, and lists the newest. */
         int duplicates;
+        /** The copy that was still published when this version was registered. That one enters the trash later, but is older. */
+        @Nullable
+        Copy predecessor;
 
         Copy(String path, File file) {
             this.path = path;
@@ -197,7 +200,10 @@ final class Model {
                             .mapToInt(old -> old.duplicates + 1)
                             .sum();
                     trash.removeIf(isSame);
-                    trash.add(copy);
+                    List<Copy> newer = trash.stream()
+                            .filter(other -> other.predecessor == copy)
+                            .toList();
+                    trash.add(newer.isEmpty() ? trash.size() : trash.indexOf(newer.get(0)), copy);
                 }
             }
             files.forEach((path, file) -> {
@@ -225,6 +231,7 @@ final class Model {
             }
             trash.add(passing);
             passing.isOptional = true;
+            passing.predecessor = published.get(path);
         }
 
         void backUp(String prefix, int keep) {
