@@ -92,14 +92,15 @@ final class Reuse {
         this.claiming = parts.host().scheduler().newLock();
     }
 
-    /** Finds the kept files whose inode the journal does not know, as after its loss. Call this once, when the kept files are loaded. */
-    void start() {
+    /** Finds the kept files whose inode the journal does not know, as after its loss, and that may still have a path. Call this once, when the kept files are loaded. */
+    void start() throws StorageException {
         Set<Long> inodes = new HashSet<>();
         Set<Long> known = new HashSet<>();
         for (Kept file : kept.all().toList()) {
             if (ContentIndex.covers(file.sizeBytes()) && !file.isForeign()) {
-                boolean isKnown = file.path() != null || journal.hasInode(file.sha256(), file.inode());
-                (isKnown ? known : inodes).add(file.inode());
+                boolean isGone =
+                        file.path() != null && !disk.mayBeFile(file.path().value());
+                (isGone || journal.hasInode(file.sha256(), file.inode()) ? known : inodes).add(file.inode());
             }
         }
         inodes.removeAll(known);

@@ -261,6 +261,29 @@ final class ReuseTest {
         assertSeparateAndIntact("a", "b", "c");
     }
 
+    /** A power loss has undone the switch of a move. The new journal knows that {@code a} was deleted, but not that it still has its file. */
+    @Test
+    void aLinkWhoseSourceTheJournalKnowsOnlyAsDeletedIsCopied() throws Exception {
+        assertThat(hold(B)).isTrue();
+        assertThat(hold(A)).isTrue();
+        store.close();
+        disk = disk.kill();
+        disk.loseJournal();
+        store = fixture.start(disk);
+        fixture.manifest.delete(A.path(), 2);
+        register(B);
+        store.deregistered(List.of(A), List.of(B));
+        store.recordLosses();
+        restart();
+
+        assertThat(receive(B)).isTrue();
+        assertThat(change(List.of(B))).containsExactly(Result.POSTPONED);
+        assertThat(receive(B)).isTrue();
+        assertThat(change(List.of(B))).containsExactly(Result.PUBLISHED);
+
+        assertSeparateAndIntact("a", "b");
+    }
+
     @Test
     void aMoveNeedsNoCopyAfterARestart() throws Exception {
         assertThat(hold(B)).isTrue();
