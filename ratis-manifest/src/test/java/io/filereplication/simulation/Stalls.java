@@ -110,6 +110,7 @@ final class Stalls {
         life(slow).limit(OptionalLong.of(size / COPY_SECONDS));
         byte[] shown = world.checks().shown(slow, HOT);
         long shownAt = kernel.now();
+        long absentAt = kernel.now();
         for (long end = kernel.now() + 2 * HOT_SECONDS * SECOND; kernel.now() < end; ) {
             var unused = put(any(others), HOT, size);
             kernel.pause(faults.between(SECOND, 3 * SECOND));
@@ -121,7 +122,12 @@ final class Stalls {
             long stale = (kernel.now() - shownAt) / SECOND;
             long reported = life(slow).health().statistics().get(NodeHealth.STALE_SECONDS);
             require(slow, stale <= HOT_SECONDS, "the hot file starves");
-            require(slow, reported >= stale - 5, "it understates the age of the hot file");
+            // Nothing is stale before the first commit, which may wait for the slow member.
+            absentAt = world.log().head().entries().containsKey(HOT) ? absentAt : kernel.now();
+            require(
+                    slow,
+                    reported >= Math.min(stale, (kernel.now() - absentAt) / SECOND) - 5,
+                    "it understates the age of the hot file");
         }
     }
 
