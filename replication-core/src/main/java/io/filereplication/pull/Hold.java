@@ -3,8 +3,8 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
 import java.time.Duration;
-import java.util.HashSet;
-import java.util.Set;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -22,8 +22,8 @@ final class Hold {
     /** The bytes of older copies that the worker has hashed. They count as progress. */
     final AtomicLong hashedBytes = new AtomicLong();
 
-    /** The puts that have requested the file before the hold ended, and have not got its result. Its hash counts for no other. */
-    final Set<FileEntry> puts = new HashSet<>();
+    /** The puts that wait for the result. False for one that came after the hash had begun, and therefore needs the next hold. */
+    final Map<FileEntry, Boolean> puts = new HashMap<>();
 
     long requestedNanos;
     boolean isRunning;

@@ -22,6 +22,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -95,10 +96,11 @@ final class HoldRequests {
             this.file = file;
         }
 
-        void await(Hold running, long nowNanos) {
+        /** Returns true if the hash of this hold counts for the put. */
+        boolean await(Hold running, long nowNanos) {
             hold = running;
             running.requestedNanos = nowNanos;
-            running.puts.add(entry);
+            return running.puts.computeIfAbsent(entry, put -> !running.isRunning || put.equals(running.entry));
         }
 
         boolean isOpen() {
@@ -176,7 +178,7 @@ final class HoldRequests {
                 item.await(hold, now);
             } else if (outcome.verdict() != Verdict.KEPT) {
                 item.failed = outcome.verdict() == null ? null : hold;
-            } else if (hold.puts.remove(item.entry) && now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
+            } else if (hold.puts.remove(item.entry, true) && now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
                 verified.add(item);
             }
         }
@@ -185,13 +187,10 @@ final class HoldRequests {
 
     /** A put of registered content leaves the entry its origin, which keeps the file despite its filter. */
     private boolean willKeep(FileEntry entry) {
-        if (parts.selection().wants(entry)) {
-            return true;
-        }
-        FileEntry present = parts.manifest().get(entry.path());
-        return present != null
-                && present.hasContentOf(entry)
-                && parts.selection().isOwn(present);
+        return parts.selection().wants(entry)
+                || Stream.ofNullable(parts.manifest().get(entry.path()))
+                        .anyMatch(present ->
+                                present.hasContentOf(entry) && parts.selection().isOwn(present));
     }
 
     private void promise(List<Item> items, boolean mayTrust) {
@@ -216,11 +215,12 @@ final class HoldRequests {
             if (hold == null) {
                 continue;
             }
-            item.await(hold, parts.nanoTime());
+            boolean isInTime = item.await(hold, parts.nanoTime());
             item.endsUpload = pulls.prefetches.has(item.entry);
             Hold last = recent.remove(new Content(item.entry));
             if (last != null && last != hold && last.puts.size() < Pulls.MAX_HOLDS) {
-                hold.puts.addAll(last.puts); // otherwise two equal puts could replace each other's result for ever
+                // Otherwise two equal puts could replace each other's result for ever.
+                last.puts.forEach((put, counts) -> hold.puts.putIfAbsent(put, counts || isInTime));
             }
             if (item.isSmall() && !isBatch && !hold.isRunning) {
                 direct.add(hold);
@@ -255,7 +255,8 @@ final class HoldRequests {
             return () -> fetching(item, null); // the pull of the registered file runs
         }
         Hold.Outcome outcome = hold.outcome();
-        if (outcome != null) {
+        boolean isInTime = hold.puts.getOrDefault(item.entry, true);
+        if (outcome != null && (outcome.verdict() != Verdict.KEPT || isInTime)) {
             hold.puts.remove(item.entry);
             HoldAnswer last = lastResponse(hold, outcome);
             return () -> last;
@@ -263,11 +264,11 @@ final class HoldRequests {
         if (failed != null && failed.verdict() == Verdict.NO_ROOM) {
             return () -> HoldAnswer.NO_ROOM;
         }
-        if (hold.isRunning || failed != null) {
+        if ((hold.isRunning && isInTime) || failed != null) {
             Hold latest = hold.isRunning ? hold : failed;
             return () -> fetching(item, latest);
         }
-        return () -> HoldAnswer.queued(parts.counters().pulledBytes());
+        return () -> HoldAnswer.queued(parts.counters().pulledBytes() + hold.hashedBytes.get());
     }
 
     /** The response for a hold that has ended during this request. */

@@ -98,8 +98,8 @@ final class Reuse {
         Set<Long> known = new HashSet<>();
         for (Kept file : kept.all().toList()) {
             if (ContentIndex.covers(file.sizeBytes()) && !file.isForeign()) {
-                boolean isGone =
-                        file.path() != null && !disk.mayBeFile(file.path().value());
+                FilePath path = file.path();
+                boolean isGone = path != null && !disk.mayBeFile(path.value());
                 (isGone || journal.hasInode(file.sha256(), file.inode()) ? known : inodes).add(file.inode());
             }
         }

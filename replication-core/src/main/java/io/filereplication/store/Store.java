@@ -697,9 +697,8 @@ public final class Store implements LocalFiles {
     private Kept afterSnapshot(Kept file) {
         FileEntry entry = file.entryIn(manifest);
         long index = file.proof().index();
-        return entry == null || index >= entry.lsn().index()
-                ? file.withoutPut(index)
-                : stale(file, entry).withoutPut(-1);
+        boolean isOlder = entry != null && index < entry.lsn().index();
+        return entry != null && isOlder ? stale(file, entry).withoutPut(-1) : file.withoutPut(index);
     }
 
     private Kept stale(Kept file, FileEntry entry) {

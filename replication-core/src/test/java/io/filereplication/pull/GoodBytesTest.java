@@ -322,6 +322,28 @@ class GoodBytesTest {
     }
 
     @Test
+    void aPutThatArrivesDuringTheHoldOfAnotherGetsTheNextHash() {
+        content = new byte[LARGE];
+        node.fetcher.has(A, content);
+        List<FileToHold> late = List.of(putAt(FakeManifest.CREATED), putAt(FakeManifest.CREATED.plusMillis(1)));
+        List<State> meanwhile = new ArrayList<>();
+        node.fetcher.hook = () -> late.forEach(put -> meanwhile.add(request(put).state()));
+        request(putAt(EARLIER));
+        node.run();
+        // The origin sees progress only in a growing count, and the next hash counts from 0.
+        assertThat(meanwhile).containsOnly(State.BUSY);
+        node.fetcher.hook = () -> {};
+        damageKeptFile();
+
+        assertThat(hold(late.get(0))).isEqualTo(State.HELD);
+
+        assertThat(request(late.get(1)).state()).as("one hash serves both").isEqualTo(State.HELD);
+        assertThat(node.files.disk.bytes(".filereplication/kept/"
+                        + node.files.disk.ownNames("kept").get(0)))
+                .isEqualTo(content);
+    }
+
+    @Test
     void theHashOfThePublishedFileDoesNotCountForASecondCopy() {
         publish(PATH, SMALL);
         node.files.put(PATH, content);
