@@ -252,7 +252,7 @@ final class HoldRequests {
             return () -> known;
         }
         if (hold == null) {
-            return () -> fetching(item, null); // the pull of the registered file runs
+            return () -> fetching(item, null, true); // the pull of the registered file runs
         }
         Hold.Outcome outcome = hold.outcome();
         boolean isInTime = hold.puts.getOrDefault(item.entry, true);
@@ -264,11 +264,11 @@ final class HoldRequests {
         if (failed != null && failed.verdict() == Verdict.NO_ROOM) {
             return () -> HoldAnswer.NO_ROOM;
         }
-        if ((hold.isRunning && isInTime) || failed != null) {
+        if (hold.isRunning || failed != null) {
             Hold latest = hold.isRunning ? hold : failed;
-            return () -> fetching(item, latest);
+            return () -> fetching(item, latest, isInTime);
         }
-        return () -> HoldAnswer.queued(parts.counters().pulledBytes() + hold.hashedBytes.get());
+        return () -> HoldAnswer.queued(parts.counters().pulledBytes());
     }
 
     /** The response for a hold that has ended during this request. */
@@ -283,11 +283,12 @@ final class HoldRequests {
         return outcome.verdict() == Verdict.NO_ROOM ? HoldAnswer.NO_ROOM : HoldAnswer.BUSY;
     }
 
-    private HoldAnswer fetching(Item item, @Nullable Hold hold) {
+    /** The origin sees progress only in a growing count. A late put gets its count in KiB, so that its own hash soon exceeds it. */
+    private HoldAnswer fetching(Item item, @Nullable Hold hold, boolean isInTime) {
         try {
             long hashed = hold == null ? 0 : hold.hashedBytes.get();
-            return HoldAnswer.fetching(
-                    item.isSmall() ? 0 : hashed + parts.files().received(item.entry));
+            long bytes = item.isSmall() ? 0 : hashed + parts.files().received(item.entry);
+            return HoldAnswer.fetching(isInTime ? bytes : bytes >> 10);
         } catch (StorageException e) {
             LOG.debug("{}: cannot read how many bytes are here", item.entry, e);
             return HoldAnswer.fetching(0);

@@ -172,7 +172,7 @@ final class Losses {
             return now;
         }
         boolean isBack = same != null && journal.has(same);
-        if (removed != null && (isBack || !hasOrGetsFile(file, removed))) {
+        if (removed != null && (isBack || !hasOrGetsFile(file, removed.entry()))) {
             return kept.update(
                     file.name(),
                     known -> known.equals(file) ? file.with(file.claims().withRemoved(null)) : known);
@@ -195,8 +195,7 @@ final class Losses {
     }
 
     /** The checks follow the order in which a file moves. */
-    private boolean hasOrGetsFile(Kept file, Removed removed) {
-        FileEntry entry = removed.entry();
+    private boolean hasOrGetsFile(Kept file, FileEntry entry) {
         return file.hasFile() || isAwaited(entry) || isAtPath(entry) || kept.get(file.name()) != null;
     }
 
@@ -223,7 +222,7 @@ final class Losses {
     /** Returns true until the bytes of a discarded file are gone for good. Before that, a restart could take them for lost again. */
     boolean remains(Removed file) {
         Kept now = kept.recordOf(file.name());
-        return now != null && file.isSameAs(now.removed()) && hasOrGetsFile(now, file);
+        return now != null && file.isSameAs(now.removed()) && hasOrGetsFile(now, file.entry());
     }
 
     private Stream<DeletedFile> waiting() {

@@ -323,15 +323,14 @@ class GoodBytesTest {
 
     @Test
     void aPutThatArrivesDuringTheHoldOfAnotherGetsTheNextHash() {
-        content = new byte[LARGE];
-        node.fetcher.has(A, content);
+        damage(PATH, LARGE, true);
         List<FileToHold> late = List.of(putAt(FakeManifest.CREATED), putAt(FakeManifest.CREATED.plusMillis(1)));
-        List<State> meanwhile = new ArrayList<>();
-        node.fetcher.hook = () -> late.forEach(put -> meanwhile.add(request(put).state()));
+        List<HoldAnswer> meanwhile = new ArrayList<>();
+        node.fetcher.hook = () -> late.forEach(put -> meanwhile.add(request(put)));
         request(putAt(EARLIER));
         node.run();
         // The origin sees progress only in a growing count, and the next hash counts from 0.
-        assertThat(meanwhile).containsOnly(State.BUSY);
+        assertThat(meanwhile).containsOnly(HoldAnswer.fetching(LARGE >> 10));
         node.fetcher.hook = () -> {};
         damageKeptFile();
 
