@@ -451,7 +451,6 @@ final class FileChangeTest {
         assertPublished(Map.of(A, "2"));
     }
 
-    /** An operator deleted the kept bytes. */
     @Test
     void twoRestoresOfAFileFromTheFutureAreTwoPutsForTheHolders() throws Exception {
         FileEntry old = put(A, "1");
@@ -478,6 +477,7 @@ final class FileChangeTest {
                 .doesNotContain(backedUp.createdAt());
     }
 
+    /** An operator deleted the kept bytes. */
     @Test
     void aFileWhoseBytesAreGoneIsNotRestored() throws Exception {
         put(A, "1");
