@@ -23,6 +23,7 @@ public final class Benchmarks {
             "history",
             "groups",
             "s3",
+            "release",
             "snapshots",
             "large-snapshot",
             "large-manifest");
@@ -73,6 +74,7 @@ public final class Benchmarks {
             case "history" -> new RestingCostBenchmark(workspace, report, quick).history();
             case "groups" -> new RestingCostBenchmark(workspace, report, quick).groups();
             case "s3" -> new S3Benchmark(workspace, report, S3Settings.fromProperties(quick)).run();
+            case "release" -> new ReleaseBenchmark(workspace, report, quick).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
             case "large-snapshot" -> new SnapshotsBenchmark(workspace, report, quick).runLarge();
             case "large-manifest" -> new LargeManifestBenchmark(workspace, report, quick).run();

@@ -16,7 +16,7 @@ final class LatencyBenchmark {
     private static final int COMMITS_PER_SECOND = 50;
     private static final long FILE_BYTES = 4_096;
     /** Pause between two samples, so that the cluster is idle again. */
-    private static final long PAUSE_MILLIS = 10;
+    static final long PAUSE_MILLIS = 10;
 
     private final Workspace workspace;
     private final Report report;

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -114,6 +115,16 @@ final class NodeGroup implements AutoCloseable {
         nodes.remove(node);
         long unused = joinAllNanos();
         node.end();
+    }
+
+    /** The processor time of all nodes so far. */
+    double cpuSeconds() {
+        return nodes.stream()
+                        .flatMap(node -> ProcessHandle.of(node.pid()).stream())
+                        .flatMap(process -> process.info().totalCpuDuration().stream())
+                        .mapToLong(Duration::toMillis)
+                        .sum()
+                / 1e3;
     }
 
     /** The number of the node's host. */

@@ -63,7 +63,8 @@ record S3Settings(
         return value.name().toLowerCase(Locale.ROOT);
     }
 
-    private static <E extends Enum<E>> Set<E> selected(String key, Class<E> type) {
+    /** The constants that the property {@code key} lists, or all if it is empty. */
+    static <E extends Enum<E>> Set<E> selected(String key, Class<E> type) {
         String value = System.getProperty(key, "");
         if (value.isEmpty() || value.equals("all")) {
             return EnumSet.allOf(type);

@@ -49,7 +49,7 @@ final class S3Stores {
 
     String start(Store store) throws IOException, InterruptedException {
         String description = switch (store) {
-            case FR -> fr(NODES, "");
+            case FR -> fr(newestJar(), NODES, "");
             case MINIO -> minio();
             case SEAWEEDFS -> seaweedFs();
             case GARAGE -> garage();
@@ -78,11 +78,11 @@ final class S3Stores {
         return Math.round(sum);
     }
 
-    /** Starts {@code fr node} with the launcher and the jar of the archive. */
-    String fr(int nodes, String javaOptions) throws IOException, InterruptedException {
+    /** Starts {@code fr node} with the launcher of the archive, and with the command-line jar {@code build}. */
+    String fr(Path build, int nodes, String javaOptions) throws IOException, InterruptedException {
         Path fr = install("bin/fr");
         Path jar = Files.createDirectory(servers.home.resolve("lib")).resolve("file-replication.jar");
-        Files.copy(newestJar(), jar);
+        Files.copy(build, jar);
         String javaHome = System.getProperty("java.home");
         // Like the image. The training has fixed ports, so it needs a network of its own.
         if (OwnNetwork.isInside()) {
@@ -115,7 +115,8 @@ final class S3Stores {
         return Files.setPosixFilePermissions(copy, PosixFilePermissions.fromString("rwx------"));
     }
 
-    private static Path newestJar() throws IOException {
+    /** The command-line jar of this build. */
+    static Path newestJar() throws IOException {
         try (Stream<Path> files = Files.list(PRODUCT.resolve("target"))) {
             return files.filter(file -> file.toString().endsWith("-cli.jar"))
                     .max(Comparator.comparingLong(file -> file.toFile().lastModified()))

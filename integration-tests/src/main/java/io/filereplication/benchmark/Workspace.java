@@ -12,7 +12,9 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -91,19 +93,32 @@ final class Workspace implements AutoCloseable {
     /** Measures the rows with nodes of this build, and then with those of {@code -Dbenchmark.released.jar} if it is set. */
     static void forEachBuild(Rows rows) throws Exception {
         rows.run("");
-        String jar = System.getProperty("benchmark.released.jar", "");
-        if (jar.isEmpty()) {
-            return;
+        Optional<Path> released = releasedJar();
+        if (released.isPresent()) {
+            withJar(released.get(), () -> {
+                rows.run("_released");
+                return rows;
+            });
         }
-        if (!Files.isRegularFile(Path.of(jar))) {
+    }
+
+    /** The command-line jar that {@code -Dbenchmark.released.jar} names. */
+    static Optional<Path> releasedJar() {
+        String jar = System.getProperty("benchmark.released.jar", "");
+        if (!jar.isEmpty() && !Files.isRegularFile(Path.of(jar))) {
             throw new IllegalArgumentException(
                     "There is no jar " + jar + ": give benchmark.released.jar an absolute path");
         }
+        return jar.isEmpty() ? Optional.empty() : Optional.of(Path.of(jar));
+    }
+
+    /** The nodes that {@code start} starts take the product's classes from {@code jar}. */
+    static <T> T withJar(Path jar, Callable<T> start) throws Exception {
         // The nodes inherit this property.
         String classPath =
                 System.setProperty("java.class.path", jar + File.pathSeparator + System.getProperty("java.class.path"));
         try {
-            rows.run("_released");
+            return start.call();
         } finally {
             System.setProperty("java.class.path", classPath);
         }
