@@ -662,7 +662,9 @@ public final class LocalDisk implements Disk {
     public boolean delete(String name) throws StorageException {
         try {
             requireOpen();
-            Files.delete(place(name));
+            if (!place(name).toFile().delete()) { // saves the stat of Files.delete, but names no reason for a failure
+                Files.delete(place(name));
+            }
             return true;
         } catch (NoSuchFileException | DirectoryNotEmptyException e) {
             return false;

@@ -108,7 +108,8 @@ final class Losses {
 
     /** Notes the entry of a kept file, so that it is not taken for the garbage of a failed put if a snapshot skips its end. */
     void registered(FileEntry entry) {
-        if (kept.get(Names.of(entry)) != null && !journal.lists(entry)) {
+        Kept known = kept.get(Names.of(entry));
+        if (known != null && !entry.equals(known.claims().entry()) && !journal.lists(entry)) {
             kept.update(
                     Names.of(entry),
                     file -> !file.hasFile()
