@@ -3,8 +3,6 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
 import java.time.Duration;
-import java.util.HashMap;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -22,13 +20,9 @@ final class Hold {
     /** The bytes of older copies that the worker has hashed. They count as progress. */
     final AtomicLong hashedBytes = new AtomicLong();
 
-    /** The puts that wait for the result. False for one that came after the hash had begun, and therefore needs the next hold. */
-    final Map<FileEntry, Boolean> puts = new HashMap<>();
-
+    final long createdNanos;
     long requestedNanos;
     boolean isRunning;
-    /** True once its put is committed. The next put needs a hash of its own. */
-    boolean isRegistered;
     /** Completes when the pull is done with this request. */
     final CompletableFuture<Outcome> ended = new CompletableFuture<>();
 
@@ -38,10 +32,11 @@ final class Hold {
      * @param verdict null if the hold was dropped, for example because its file was registered
      * @param promise the response, if the worker has promised the file
      */
-    record Outcome(Job.@Nullable Verdict verdict, @Nullable HoldAnswer promise, long atNanos) {}
+    record Outcome(Job.@Nullable Verdict verdict, @Nullable HoldAnswer promise) {}
 
     Hold(FileEntry entry, long nowNanos) {
         this.entry = entry;
+        this.createdNanos = nowNanos;
         this.requestedNanos = nowNanos;
     }
 

@@ -13,14 +13,17 @@ import io.filereplication.fetch.Chain;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.time.Deadline;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -35,6 +38,9 @@ import org.slf4j.LoggerFactory;
  * <p>A few small files come straight from the requester, on the thread of the request. Larger files and batches of small files come along their
  * chain in the background, and the requester polls by repeating its request. So the time of a response does not depend on the amount of data, or on
  * a relay.
+ *
+ * <p>A hold counts for a put only if its hash began after the first request of that put. A put that arrives during the hold of an equal put
+ * therefore needs one more hold, which it shares with the other late puts.
  */
 final class HoldRequests {
     private static final Logger LOG = LoggerFactory.getLogger(HoldRequests.class);
@@ -44,25 +50,41 @@ final class HoldRequests {
     private static final int MAX_REMEMBERED = 4 * Pulls.MAX_HOLDS;
     /** A response waits this long for its batches, or for the end of an upload, which spares the polls on a fast link. */
     private static final Duration MAX_WAIT = Duration.ofMillis(500);
-
-    /** A finished hold waits this long for the next request of its put. With protocol version 1, that may be the request of a later put. */
-    private static final Duration VERIFIED_TIMEOUT = Duration.ofMinutes(5);
+    /** A put is remembered this long after its last request. With protocol version 1, a later put may be taken for it. */
+    private static final Duration WAIT_TIMEOUT = Duration.ofMinutes(5);
 
     private final PullParts parts;
     private final Owner owner;
     private final Pulls pulls;
     /**
-     * The last hold in the background for each content, the oldest first, until its registration. Only the owner uses this map. A hold may end
-     * between two requests. Without it, its hash would be lost, and a file that fails would always seem to wait for its first turn.
+     * The puts that wait for a promise, in the order of their last requests. Only the owner uses this map. A hold may end between two
+     * requests. Without this map, its hash would be lost, and a file that fails would always seem to wait for its first turn.
      */
-    private final Map<Content, Hold> recent = new LinkedHashMap<>();
+    private final Map<Put, Wait> waits = new LinkedHashMap<>(16, 0.75f, true);
 
     /** The requesters for whose upload a response waits. Only one does, because two would occupy both requests for their small puts. */
     private final Set<NodeId> awaitingUpload = ConcurrentHashMap.newKeySet();
 
-    private record Content(FilePath path, Sha256 sha256, long sizeBytes) {
-        Content(FileEntry entry) {
-            this(entry.path(), entry.sha256(), entry.sizeBytes());
+    /** Identifies a put; see {@link FileToHold#putAt}. */
+    private record Put(FilePath path, Sha256 sha256, long sizeBytes, NodeId origin, Instant at) {
+        Put(FileEntry entry, Instant at) {
+            this(entry.path(), entry.sha256(), entry.sizeBytes(), entry.originNodeId(), at);
+        }
+    }
+
+    /** The state of a put between its requests. */
+    private static final class Wait {
+        final long sinceNanos;
+        /** The progress of the work that was running when the put arrived. The origin sees progress only in a growing count. */
+        final AtomicLong earlierBytes = new AtomicLong();
+
+        long requestedNanos;
+        /** The last hold that counts for this put. */
+        @Nullable
+        Hold hold;
+
+        Wait(long nowNanos) {
+            sinceNanos = nowNanos;
         }
     }
 
@@ -70,7 +92,10 @@ final class HoldRequests {
     private static final class Item {
         final FileEntry entry;
         final FileToHold file;
-        /** The hold that waits or runs for this file. */
+        final Put put;
+        /** Replaced by the remembered state, if the put has requested the file before. */
+        Wait wait;
+        /** The hold that waits or runs for this file. It differs from that of the wait if it began before this put. */
         @Nullable
         Hold hold;
         /** The hold that has failed since the last request. */
@@ -83,7 +108,7 @@ final class HoldRequests {
         /** True if this request has begun the hold of a forwarded upload, which lacks only its last chunks. */
         boolean endsUpload;
 
-        Item(NodeId requester, FileToHold file) {
+        Item(NodeId requester, FileToHold file, long nowNanos) {
             entry = new FileEntry(
                     file.path(),
                     file.sha256(),
@@ -94,13 +119,14 @@ final class HoldRequests {
                     UNREGISTERED,
                     UNREGISTERED);
             this.file = file;
+            put = new Put(entry, file.putAt());
+            wait = new Wait(nowNanos);
         }
 
-        /** Returns true if the hash of this hold counts for the put. */
-        boolean await(Hold running, long nowNanos) {
-            hold = running;
-            running.requestedNanos = nowNanos;
-            return running.puts.computeIfAbsent(entry, put -> !running.isRunning || put.equals(running.entry));
+        void await(Hold own, long nowNanos) {
+            hold = own;
+            wait.hold = own;
+            own.requestedNanos = nowNanos;
         }
 
         boolean isOpen() {
@@ -120,7 +146,9 @@ final class HoldRequests {
 
     /** Returns a response for each file, in order. On the thread of the request; blocks on the network and the disk. */
     List<HoldAnswer> respond(NodeId requester, List<FileToHold> files) {
-        List<Item> items = files.stream().map(file -> new Item(requester, file)).toList();
+        List<Item> items = files.stream()
+                .map(file -> new Item(requester, file, parts.nanoTime()))
+                .toList();
         for (Item item : items) {
             boolean canJudge = !item.file.isUpload() || parts.selection().canJudge(item.entry);
             item.response = canJudge && willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
@@ -158,28 +186,29 @@ final class HoldRequests {
 
     /** Makes the next put of this file hash it again. On the owner. */
     void onRegistered(FileEntry entry) {
-        Hold hold = recent.isEmpty() ? null : recent.remove(new Content(entry));
-        if (hold != null) {
-            hold.isRegistered = true;
-        }
+        waits.remove(new Put(entry, entry.createdAt()));
+        waits.remove(new Put(entry, Instant.EPOCH));
     }
 
     /** Finds the holds of earlier requests, and returns the items whose bytes were verified for them. On the owner. */
     private List<Item> lookUp(List<Item> items) {
         long now = parts.nanoTime();
-        List<Item> verified = new ArrayList<>();
-        for (Item item : items) {
-            Hold hold = item.isOpen() ? recent.get(new Content(item.entry)) : null;
-            if (hold == null) {
-                continue;
+        for (Iterator<Wait> oldest = waits.values().iterator(); oldest.hasNext(); oldest.remove()) {
+            if (now - oldest.next().requestedNanos < WAIT_TIMEOUT.toNanos() && waits.size() <= MAX_REMEMBERED) {
+                break;
             }
-            Hold.Outcome outcome = hold.outcome();
-            if (outcome == null) {
+        }
+        List<Item> verified = new ArrayList<>();
+        for (Item item : items.stream().filter(Item::isOpen).toList()) {
+            item.wait = waits.computeIfAbsent(item.put, put -> item.wait);
+            item.wait.requestedNanos = now;
+            Hold hold = item.wait.hold;
+            if (hold != null && hold.outcome() == null) {
                 item.await(hold, now);
-            } else if (outcome.verdict() != Verdict.KEPT) {
-                item.failed = outcome.verdict() == null ? null : hold;
-            } else if (hold.puts.remove(item.entry, true) && now - outcome.atNanos() < VERIFIED_TIMEOUT.toNanos()) {
+            } else if (hold != null && hold.verdict() == Verdict.KEPT) {
                 verified.add(item);
+            } else if (hold != null && hold.verdict() != null) {
+                item.failed = hold;
             }
         }
         return verified;
@@ -212,24 +241,15 @@ final class HoldRequests {
         pulls.makeRoomForHolds(missing.size());
         for (Item item : missing) {
             Hold hold = pulls.hold(item.entry);
-            if (hold == null) {
+            if (hold == null || (hold.isRunning && hold.createdNanos - item.wait.sinceNanos <= 0)) {
+                item.hold = hold; // null if the pull of the registered file runs
                 continue;
             }
-            boolean isInTime = item.await(hold, parts.nanoTime());
+            item.await(hold, parts.nanoTime());
             item.endsUpload = pulls.prefetches.has(item.entry);
-            Hold last = recent.remove(new Content(item.entry));
-            if (last != null && last != hold && last.puts.size() < Pulls.MAX_HOLDS) {
-                // Otherwise two equal puts could replace each other's result for ever.
-                last.puts.forEach((put, counts) -> hold.puts.putIfAbsent(put, counts || isInTime));
-            }
             if (item.isSmall() && !isBatch && !hold.isRunning) {
                 direct.add(hold);
-            } else if (!hold.isRegistered) {
-                recent.put(new Content(item.entry), hold);
             }
-        }
-        while (recent.size() > MAX_REMEMBERED) {
-            recent.remove(recent.keySet().iterator().next());
         }
         return direct.isEmpty() ? null : pulls.takeAtOnce(direct);
     }
@@ -245,53 +265,47 @@ final class HoldRequests {
 
     /** Decides the response on the owner. The result may need I/O, so the thread of the request evaluates it. */
     private Supplier<HoldAnswer> response(Item item) {
-        HoldAnswer known = item.response;
         Hold hold = item.hold;
         Hold failed = item.failed;
-        if (known != null) {
-            return () -> known;
-        }
-        if (hold == null) {
-            return () -> fetching(item, null, true); // the pull of the registered file runs
-        }
-        Hold.Outcome outcome = hold.outcome();
-        boolean isInTime = hold.puts.getOrDefault(item.entry, true);
-        if (outcome != null && (outcome.verdict() != Verdict.KEPT || isInTime)) {
-            hold.puts.remove(item.entry);
-            HoldAnswer last = lastResponse(hold, outcome);
+        Hold.Outcome outcome = hold == null || hold != item.wait.hold ? null : hold.outcome();
+        HoldAnswer last = item.response != null || outcome == null ? item.response : lastResponse(outcome);
+        if (last != null) {
+            waits.remove(item.put, item.wait); // a result is reported once
             return () -> last;
+        }
+        AtomicLong earlier = item.wait.earlierBytes;
+        if (hold == null || hold != item.wait.hold) {
+            return () -> HoldAnswer.fetching(earlier.accumulateAndGet(progress(item, hold), Math::max));
         }
         if (failed != null && failed.verdict() == Verdict.NO_ROOM) {
             return () -> HoldAnswer.NO_ROOM;
         }
         if (hold.isRunning || failed != null) {
             Hold latest = hold.isRunning ? hold : failed;
-            return () -> fetching(item, latest, isInTime);
+            return () -> HoldAnswer.fetching(earlier.get() + progress(item, latest));
         }
         return () -> HoldAnswer.queued(parts.counters().pulledBytes());
     }
 
     /** The response for a hold that has ended during this request. */
-    private HoldAnswer lastResponse(Hold hold, Hold.Outcome outcome) {
+    private HoldAnswer lastResponse(Hold.Outcome outcome) {
         if (outcome.verdict() == Verdict.KEPT) {
             return Objects.requireNonNullElse(outcome.promise(), HoldAnswer.BUSY);
         }
-        recent.remove(new Content(hold.entry), hold); // a failure is reported once
         if (outcome.verdict() == null) {
             return HoldAnswer.queued(parts.counters().pulledBytes());
         }
         return outcome.verdict() == Verdict.NO_ROOM ? HoldAnswer.NO_ROOM : HoldAnswer.BUSY;
     }
 
-    /** The origin sees progress only in a growing count. A late put gets its count in KiB, so that its own hash soon exceeds it. */
-    private HoldAnswer fetching(Item item, @Nullable Hold hold, boolean isInTime) {
+    /** The bytes of the file that were hashed or received. */
+    private long progress(Item item, @Nullable Hold hold) {
         try {
             long hashed = hold == null ? 0 : hold.hashedBytes.get();
-            long bytes = item.isSmall() ? 0 : hashed + parts.files().received(item.entry);
-            return HoldAnswer.fetching(isInTime ? bytes : bytes >> 10);
+            return item.isSmall() ? 0 : hashed + parts.files().received(item.entry);
         } catch (StorageException e) {
             LOG.debug("{}: cannot read how many bytes are here", item.entry, e);
-            return HoldAnswer.fetching(0);
+            return 0;
         }
     }
 }

@@ -31,10 +31,6 @@ record PublishWorker(PullParts parts) {
      */
     record Result(Map<FileEntry, Outcome> outcomes, List<FilePath> removed, boolean isComplete, long begunNanos) {}
 
-    static boolean isAtPath(Outcome outcome) {
-        return outcome.result() == LocalFiles.Result.PUBLISHED || outcome.result() == LocalFiles.Result.ALREADY_HERE;
-    }
-
     static String describe(StorageException failure) {
         return "cannot publish the file: " + failure.getMessage();
     }
@@ -84,7 +80,7 @@ record PublishWorker(PullParts parts) {
             }
         }
         boolean isComplete = changed.hasChanged()
-                && outcomes.values().stream().allMatch(PublishWorker::isAtPath)
+                && outcomes.values().stream().allMatch(Outcome::isAtPath)
                 && (parts.files().distrust() != null
                         || deleted.stream().allMatch(path -> parts.files().published(path) == null));
         return new Result(

@@ -302,7 +302,7 @@ final class Pulls {
         }
         Hold hold = new Hold(entry, parts.nanoTime());
         if (isStopped() || queue.holds(PullQueue.isSmall(entry)).size() >= MAX_HOLDS) {
-            hold.ended.complete(new Hold.Outcome(null, null, parts.nanoTime()));
+            hold.ended.complete(new Hold.Outcome(null, null));
         } else {
             Queued queued = new Queued(Purpose.HOLD, queue.tail(), parts.nanoTime(), entry.originNodeId(), hold);
             become(waiting == null ? create(entry, Occasion.HOLD) : waiting, queued, "another member requests it");
@@ -440,7 +440,7 @@ final class Pulls {
         Hold hold = running.hold();
         String reason = result.reason();
         if (hold != null) {
-            hold.ended.complete(new Hold.Outcome(result.verdict(), result.promise(), parts.nanoTime()));
+            hold.ended.complete(new Hold.Outcome(result.verdict(), result.promise()));
             afterHold(pull, reason);
             return;
         }
@@ -553,7 +553,7 @@ final class Pulls {
         result.removed().forEach(this::onRemoved);
         result.outcomes().forEach((entry, outcome) -> {
             Pull pull = find(entry);
-            if (PublishWorker.isAtPath(outcome)) {
+            if (outcome.isAtPath()) {
                 endPublished(entry, outcome.result() == LocalFiles.Result.PUBLISHED, result);
             } else if (pull != null && pull.state == Stage.PUBLISHING) {
                 onNotPublished(pull, outcome);
@@ -568,7 +568,7 @@ final class Pulls {
             supersede(pull, "replaced or deleted before it was published");
             recheck(pull.path(), null);
         } else if (outcome.result() == LocalFiles.Result.POSTPONED) {
-            retrySoon(pull, "the manifest is being loaded or changed");
+            retrySoon(pull, "the manifest is being loaded or changed, or the file needs a check");
         } else if (failure == null) {
             retry(pull, "publishing was interrupted");
         } else if (failure.kind() == StorageException.Kind.NO_ROOM) {
@@ -583,9 +583,9 @@ final class Pulls {
         result.removed().forEach(this::onRemoved);
         result.outcomes().forEach((entry, outcome) -> {
             Pull pull = find(entry);
-            if (PublishWorker.isAtPath(outcome)) {
+            if (outcome.isAtPath()) {
                 endPublished(entry, true, result);
-            } else if (!files.isKept(entry)) {
+            } else if (!files.isPublishable(entry)) {
                 offer(entry, Occasion.DAMAGE);
             } else if (outcome.failure() != null && pull != null && pull.state == Stage.AWAITS_CHANGE) {
                 pull.failures = pull.failures.plusAttempt(PublishWorker.describe(outcome.failure()));
@@ -854,7 +854,7 @@ final class Pulls {
         if (hold != null && hold == pull.hold()) {
             hold.isRunning = next instanceof Running;
         } else if (hold != null) {
-            hold.ended.complete(new Hold.Outcome(null, null, parts.nanoTime()));
+            hold.ended.complete(new Hold.Outcome(null, null));
         }
         update(pull);
     }

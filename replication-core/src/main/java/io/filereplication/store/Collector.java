@@ -76,8 +76,8 @@ final class Collector {
     private final Journal journal;
     private final KeptFiles kept;
     private final PartialNames partials;
-    private final Losses losses;
-    private final Trash trash;
+    final Losses losses;
+    final Trash trash;
     private final DigestStore digests;
     private final StoreHost host;
     private final NodeLog log;
@@ -127,14 +127,6 @@ final class Collector {
                 file -> dropDigests(file.sha256(), file.sizeBytes()));
         this.losses = new Losses(journal, kept, trash, host);
         this.collecting = host.scheduler().newLock();
-    }
-
-    Trash trash() {
-        return trash;
-    }
-
-    Losses losses() {
-        return losses;
     }
 
     /** Called when the writer session of this process is open. Later calls have no effect. Requires the store's lock. */

@@ -106,7 +106,7 @@ final class Contents {
                 return true;
             }
         } catch (InterruptedException e) {
-            throw interrupted(path, e);
+            throw interrupted("Hashing " + path, e);
         } catch (StorageException e) {
             if (e.kind() != StorageException.Kind.FAILED) {
                 throw e;
@@ -127,13 +127,14 @@ final class Contents {
         try {
             return hasher.hash(path.value(), in, 0).digests().whole().equals(sha256);
         } catch (InterruptedException e) {
-            throw interrupted(path, e);
+            throw interrupted("Hashing " + path, e);
         }
     }
 
-    private static StorageException interrupted(FilePath path, InterruptedException e) {
+    /** Restores the thread's interrupt flag, and returns the failure of {@code work}. */
+    static StorageException interrupted(String work, InterruptedException e) {
         Thread.currentThread().interrupt();
-        return new StorageException(StorageException.Kind.INTERRUPTED, "Hashing " + path + " was interrupted", e);
+        return new StorageException(StorageException.Kind.INTERRUPTED, work + " was interrupted", e);
     }
 
     private Presence verify(FileEntry entry, long bytesPerSecond, LongConsumer progress)
@@ -437,12 +438,13 @@ final class Contents {
         if (file == null) {
             return null;
         }
+        long index = parts.manifest().appliedIndex();
         Hashed found;
         // Operators may delete kept files to free space.
         try (Disk.Reader in = disk.read(file.place())) {
             found = in == null ? null : hasher.hash(path.value(), in, 0, progress);
         } catch (InterruptedException e) {
-            throw interrupted(path, e);
+            throw interrupted("Hashing " + path, e);
         }
         if (found == null || !found.digests().whole().equals(sha256)) {
             if (found != null) {
@@ -451,7 +453,7 @@ final class Contents {
             return kept.dropDamaged(file) ? null : hash(file, path, sha256, trust, progress);
         }
         parts.saveDigests(found.digests());
-        kept.verified(file, path, found.stamp(), trust);
+        kept.verified(file, index, path, found.stamp(), trust);
         return found.digests();
     }
 
@@ -477,7 +479,7 @@ final class Contents {
             }
             return known;
         } catch (InterruptedException e) {
-            throw interrupted(path, e);
+            throw interrupted("Hashing " + path, e);
         } finally {
             rebuilding.unlock();
         }

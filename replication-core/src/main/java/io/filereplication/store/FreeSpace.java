@@ -14,7 +14,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 
 /**
- * Makes space for new files, in bytes and in inodes. Nothing else deletes a file early.
+ * Makes space for new files, in bytes and in inodes. Only the {@link Collector} also deletes files early, if not even a list of the trash fits.
  *
  * <ol>
  *   <li>Garbage goes first. If it was promised, this class ends the round and waits for that.

@@ -45,7 +45,7 @@ record Kept(
      * The entries for which a verified file may be published. The hash of an earlier put never counts for a later one, because no scrub reads
      * the bytes in between.
      *
-     * @param index the log had reached this index when the file was verified
+     * @param index the log had reached this index when the last hash of the file began, or when it was received
      * @param origin with {@code putAt}, the last put to which the file was promised; see {@link io.filereplication.FileToHold#putAt}
      */
     record Proof(long index, @Nullable NodeId origin, Instant putAt) {

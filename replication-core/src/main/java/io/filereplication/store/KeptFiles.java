@@ -508,13 +508,15 @@ final class KeptFiles {
                 .stamp();
     }
 
-    /** Records the result of a hash, unless an intact copy has replaced the file. {@code before} is the record from before the file was opened. */
-    void verified(Kept before, FilePath path, FileStamp stamp, Trust trust) {
+    /** Records the result of a hash, unless an intact copy has replaced the file. {@code before} and the applied {@code index} are from before the file was opened. */
+    void verified(Kept before, long index, FilePath path, FileStamp stamp, Trust trust) {
         update(before.name(), file -> {
             Trust known = file.trust() == Trust.VERIFIED ? Trust.VERIFIED : trust;
             return !file.hasFile() || isReplaced(file, before)
                     ? file
-                    : dated(file.withFile(path, stamp, known, file.isLinked())).with(file.sharing());
+                    : file.withFile(path, stamp, known, file.isLinked())
+                            .verifiedAt(index)
+                            .with(file.sharing());
         });
     }
 

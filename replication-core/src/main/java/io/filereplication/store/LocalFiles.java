@@ -422,6 +422,10 @@ public interface LocalFiles extends FileSource, AutoCloseable {
         static Outcome failed(StorageException failure) {
             return new Outcome(Result.FAILED, failure);
         }
+
+        public boolean isAtPath() {
+            return result == Result.PUBLISHED || result == Result.ALREADY_HERE;
+        }
     }
 
     /** The kinds of outcomes of publishing one file. */

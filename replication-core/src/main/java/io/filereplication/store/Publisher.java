@@ -453,11 +453,14 @@ final class Publisher {
             stamp = bytes == null ? null : kept.stat(name);
         }
 
-        /** Returns true if the file can be published. If its bytes are not kept here, marks the file as failed. */
+        /** Returns true if the file can be published, and otherwise sets its outcome. */
         boolean isReady() {
-            if (stamp == null && outcome == null) {
+            Kept now = stamp == null ? null : kept.get(name);
+            if (outcome == null && now == null) {
                 outcome = Outcome.failed(
                         new StorageException("The kept bytes of " + entry.version() + " are gone or may be corrupt"));
+            } else if (outcome == null && now != null && !kept.isVerifiedFor(now, entry, Kept.Trust.VERIFIED)) {
+                outcome = Outcome.of(Result.POSTPONED); // a later put or a snapshot has come since the puller's check
             }
             return outcome == null;
         }
@@ -513,16 +516,12 @@ final class Publisher {
             return outcome == null ? Outcome.of(Result.NOT_BEGUN) : outcome;
         }
 
-        private boolean isAtPath() {
-            return outcome().result() == Result.PUBLISHED || outcome().result() == Result.ALREADY_HERE;
-        }
-
         void close() {
             if (spareName != null) {
                 parts.partials().end(spareName);
                 disk.deleteAfter(new StorageException("The next scan deletes the copy"), Names.inPartial(spareName));
             }
-            if (bytes != null && isAtPath()) {
+            if (bytes != null && outcome().isAtPath()) {
                 parts.collector().release(bytes);
             } else {
                 kept.release(bytes);

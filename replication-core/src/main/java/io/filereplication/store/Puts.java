@@ -452,9 +452,7 @@ final class Puts {
             } catch (StorageException e) {
                 fail(e);
             } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                fail(new StorageException(
-                        StorageException.Kind.INTERRUPTED, "Keeping " + path + " was interrupted", e));
+                fail(Contents.interrupted("Keeping " + path, e));
             }
         }
 

@@ -651,11 +651,7 @@ final class Reuse {
             }
             return list;
         } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new StorageException(
-                    StorageException.Kind.INTERRUPTED,
-                    "The wait for the parts of " + entry.path() + " was interrupted",
-                    e);
+            throw Contents.interrupted("The wait for the parts of " + entry.path(), e);
         }
     }
 

@@ -673,17 +673,15 @@ public final class Store implements LocalFiles {
         if (!journal.hasUnwritten()) {
             return;
         }
-        switching.lock();
         try {
-            // A switch has often recorded them by now.
-            if (journal.hasUnwritten()) {
-                kept.sync();
-                journal.write(JournalRecord.ofSwitch(parts.now(), manifest.appliedIndex(), List.of(), List.of()));
-            }
+            parts.runBetweenSwitches(() -> {
+                if (journal.hasUnwritten()) { // a switch has often recorded them by now
+                    kept.sync();
+                    journal.write(JournalRecord.ofSwitch(parts.now(), manifest.appliedIndex(), List.of(), List.of()));
+                }
+            });
         } catch (StorageException e) {
             log.failure(LOG, "cannot record deleted files; after a restart, they may not be restorable here", e);
-        } finally {
-            switching.unlock();
         }
     }
 

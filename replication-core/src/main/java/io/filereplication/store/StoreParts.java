@@ -48,7 +48,7 @@ record StoreParts(
                 partials,
                 digests,
                 collector,
-                new FreeSpace(disk, partials, collector, collector.trash(), host),
+                new FreeSpace(disk, partials, collector, collector.trash, host),
                 new Writeback(disk, host.scheduler()),
                 new ForeignFiles(),
                 new FileHasher(host.scheduler(), host.clock()),
@@ -88,11 +88,11 @@ record StoreParts(
     }
 
     Trash trash() {
-        return collector.trash();
+        return collector.trash;
     }
 
     Losses losses() {
-        return collector.losses();
+        return collector.losses;
     }
 
     ManifestView manifest() {

@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -29,6 +30,7 @@ class GoodBytesTest {
     private static final int SMALL = 10;
     private static final int LARGE = (1 << 20) + 1;
     private static final Instant EARLIER = FakeManifest.CREATED.minusMillis(1);
+    private static final Duration POLL = Duration.ofMillis(100);
     private static final FilePath OTHER = FilePath.of("other");
 
     private final OneNode node = new OneNode().started();
@@ -329,17 +331,116 @@ class GoodBytesTest {
         node.fetcher.hook = () -> late.forEach(put -> meanwhile.add(request(put)));
         request(putAt(EARLIER));
         node.run();
-        // The origin sees progress only in a growing count, and the next hash counts from 0.
-        assertThat(meanwhile).containsOnly(HoldAnswer.fetching(LARGE >> 10));
+        assertThat(meanwhile).containsOnly(HoldAnswer.fetching(LARGE));
         node.fetcher.hook = () -> {};
         damageKeptFile();
 
-        assertThat(hold(late.get(0))).isEqualTo(State.HELD);
+        node.advance(POLL);
+        late.forEach(this::request);
+        node.run();
 
-        assertThat(request(late.get(1)).state()).as("one hash serves both").isEqualTo(State.HELD);
+        assertThat(late).as("one hash serves both").allMatch(put -> request(put).state() == State.HELD);
         assertThat(node.files.disk.bytes(".filereplication/kept/"
                         + node.files.disk.ownNames("kept").get(0)))
                 .isEqualTo(content);
+    }
+
+    @Test
+    void aPutGetsItsPromiseWhileEqualPutsKeepArriving() {
+        publish(PATH, LARGE);
+        request(putAt(EARLIER));
+        node.run();
+
+        request(putAt(FakeManifest.CREATED));
+
+        assertThat(request(putAt(EARLIER)).state()).isEqualTo(State.HELD);
+    }
+
+    @Test
+    void theCommitOfAnEqualPutLeavesAPutItsHash() {
+        publish(PATH, LARGE);
+        FileToHold later = putAt(FakeManifest.CREATED.plusMillis(1));
+        request(later);
+
+        node.manifest.registerAgain(PATH, Attributes.NONE);
+        node.run();
+
+        assertThat(request(later).state()).isEqualTo(State.HELD);
+    }
+
+    /** Otherwise the origin would see no progress during the whole hash, and would give the member up. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void theProgressOfALatePutContinuesThatOfTheEarlierWork(boolean isPullOfRegisteredFile) {
+        content = new byte[LARGE];
+        node.fetcher.has(A, content);
+        FileToHold late = putAt(FakeManifest.CREATED.plusMillis(1));
+        List<HoldAnswer> meanwhile = new ArrayList<>();
+        node.before("sync .filereplication/partial", () -> meanwhile.add(request(late)));
+        if (isPullOfRegisteredFile) {
+            commit(Commit.ALONE);
+        } else {
+            request(putAt(EARLIER));
+        }
+        node.run();
+        assertThat(meanwhile).containsExactly(HoldAnswer.fetching(LARGE));
+
+        assertThat(request(late)).as("before its own hash has read a byte").isEqualTo(HoldAnswer.fetching(LARGE));
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aFileThatWaitsForItsSwitchIsHashedForALaterPut(boolean isInSnapshot) {
+        holdNewFile(SMALL, FakeManifest.CREATED);
+        commit(Commit.ALONE);
+        damageKeptFile();
+
+        FileEntry first = node.manifest.get(PATH);
+        FileEntry entry = isInSnapshot
+                ? new FileEntry(
+                        PATH,
+                        first.sha256(),
+                        SMALL,
+                        A,
+                        first.createdAt(),
+                        Attributes.NONE,
+                        first.contentLsn(),
+                        new Lsn(50, 0))
+                : node.manifest.registerAgain(PATH, Attributes.NONE);
+        if (isInSnapshot) {
+            node.manifest.install(50, List.of(entry));
+        }
+        node.advance(Duration.ofSeconds(5));
+
+        node.assertHere(entry);
+    }
+
+    @Test
+    void aHashDoesNotCountForAPutThatIsCommittedWhileItRuns() {
+        holdNewFile(LARGE, EARLIER);
+        request(putAt(EARLIER.minusMillis(1)));
+        AtomicInteger hashes = new AtomicInteger();
+        node.files.disk.failReads(name -> {
+            if (name.startsWith(".filereplication/kept/") && !name.endsWith("/") && hashes.incrementAndGet() == 1) {
+                commit(Commit.ALONE);
+            }
+            return false;
+        });
+
+        node.advance(Duration.ofSeconds(5));
+
+        assertThat(hashes).hasValue(2);
+        node.assertHere(node.manifest.get(PATH));
+    }
+
+    @Test
+    void equalPutsOfOneMillisecondShareTheirHash() {
+        publish(PATH, LARGE);
+        List<FileToHold> puts = List.of(putAt(EARLIER), putAt(EARLIER));
+        node.puller.hold(A, puts);
+        node.run();
+
+        assertThat(node.puller.hold(A, puts)).extracting(HoldAnswer::state).containsOnly(State.HELD);
     }
 
     @Test
