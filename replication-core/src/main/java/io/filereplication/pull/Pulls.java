@@ -568,7 +568,7 @@ final class Pulls {
             supersede(pull, "replaced or deleted before it was published");
             recheck(pull.path(), null);
         } else if (outcome.result() == LocalFiles.Result.POSTPONED) {
-            retrySoon(pull, "the manifest is being loaded or changed, or the file needs a check");
+            retrySoon(pull, "the manifest is being loaded or changed");
         } else if (failure == null) {
             retry(pull, "publishing was interrupted");
         } else if (failure.kind() == StorageException.Kind.NO_ROOM) {
@@ -585,7 +585,7 @@ final class Pulls {
             Pull pull = find(entry);
             if (outcome.isAtPath()) {
                 endPublished(entry, true, result);
-            } else if (!files.isPublishable(entry)) {
+            } else if (!files.isKept(entry)) {
                 offer(entry, Occasion.DAMAGE);
             } else if (outcome.failure() != null && pull != null && pull.state == Stage.AWAITS_CHANGE) {
                 pull.failures = pull.failures.plusAttempt(PublishWorker.describe(outcome.failure()));

@@ -453,14 +453,14 @@ final class Publisher {
             stamp = bytes == null ? null : kept.stat(name);
         }
 
-        /** Returns true if the file can be published, and otherwise sets its outcome. */
+        /**
+         * Returns true if the file can be published. If its bytes are not kept here, marks the file as failed. A file that has become stale since the
+         * puller found it counts, because a change would starve if all its files needed a hash after their last change of attributes.
+         */
         boolean isReady() {
-            Kept now = stamp == null ? null : kept.get(name);
-            if (outcome == null && now == null) {
+            if (stamp == null && outcome == null) {
                 outcome = Outcome.failed(
                         new StorageException("The kept bytes of " + entry.version() + " are gone or may be corrupt"));
-            } else if (outcome == null && now != null && !kept.isVerifiedFor(now, entry, Kept.Trust.VERIFIED)) {
-                outcome = Outcome.of(Result.POSTPONED); // a later put or a snapshot has come since the puller's check
             }
             return outcome == null;
         }

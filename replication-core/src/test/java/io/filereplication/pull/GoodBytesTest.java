@@ -388,31 +388,17 @@ class GoodBytesTest {
         assertThat(request(late)).as("before its own hash has read a byte").isEqualTo(HoldAnswer.fetching(LARGE));
     }
 
-    @ParameterizedTest
-    @ValueSource(booleans = {true, false})
-    void aFileThatWaitsForItsSwitchIsHashedForALaterPut(boolean isInSnapshot) {
+    /** Otherwise a writer that keeps changing attributes could keep a change of many files from ever being published. */
+    @Test
+    void aChangeOfAttributesDoesNotHoldBackAFileThatWaitsForItsSwitch() {
         holdNewFile(SMALL, FakeManifest.CREATED);
+        node.files.disk.failReads(name -> name.startsWith(".filereplication/kept/") && !name.endsWith("/"));
         commit(Commit.ALONE);
-        damageKeptFile();
 
-        FileEntry first = node.manifest.get(PATH);
-        FileEntry entry = isInSnapshot
-                ? new FileEntry(
-                        PATH,
-                        first.sha256(),
-                        SMALL,
-                        A,
-                        first.createdAt(),
-                        Attributes.NONE,
-                        first.contentLsn(),
-                        new Lsn(50, 0))
-                : node.manifest.registerAgain(PATH, Attributes.NONE);
-        if (isInSnapshot) {
-            node.manifest.install(50, List.of(entry));
-        }
-        node.advance(Duration.ofSeconds(5));
+        FileEntry entry = node.manifest.registerAgain(PATH, Attributes.NONE);
+        node.run();
 
-        node.assertHere(entry);
+        assertThat(node.files.files().isPublished(entry)).isTrue();
     }
 
     @Test
