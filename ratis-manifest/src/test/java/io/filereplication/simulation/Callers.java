@@ -250,7 +250,13 @@ final class Callers {
         FileEntry current = world.log().head().entries().get(hotPath);
         byte[] content = contents.get(hotContent);
         if (content.length > 0 && (current == null || contentOf(current) != content)) {
-            node.rotUnpublished(hotPath, world.book().digestOfKnown(content), faults.below(content.length));
+            int offset = faults.below(content.length);
+            // The put of a cancelled call may still wait for the log. It has verified its copies before this damage.
+            if (world.nodes().stream()
+                    .map(SimulatedNode::life)
+                    .noneMatch(life -> life != null && life.files().isPutting())) {
+                node.rotUnpublished(hotPath, world.book().digestOfKnown(content), offset);
+            }
         }
     }
 
