@@ -32,8 +32,11 @@ final class ExpiredChanges {
         this.nanoTime = nanoTime;
     }
 
-    /** Records the outcomes of {@code entry}, which {@code session} shows. On the apply thread. */
-    void applied(LogEntryProto entry, Session session) {
+    /** Records the outcomes of {@code entry}, which {@code session} shows. It {@code isOwn} if this node wrote it. On the apply thread. */
+    void applied(LogEntryProto entry, Session session, boolean isOwn) {
+        if (isOwn && entry.hasOpen()) {
+            expiries.clear(); // they were replayed, so their age is unknown, and a full disk may need the round to end
+        }
         for (int i = 0; i < session.outcomes().size(); i++) {
             ChangeProto change = entry.getChanges().getChanges(i);
             if (session.outcome(i) == Outcome.EXPIRED) {

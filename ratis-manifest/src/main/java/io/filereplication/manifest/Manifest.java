@@ -200,7 +200,7 @@ public final class Manifest implements ManifestView {
             Session session = target.apply(index, writer, entry, effects) ? target.session(writer) : null;
             counters.count(session);
             if (session != null) {
-                expired.applied(entry, session);
+                expired.applied(entry, session, isWatched(writer));
             }
         } else {
             unreadable(index);

@@ -213,6 +213,20 @@ final class LocalCommitTest {
         assertThat(end).isCompleted();
     }
 
+    @Test
+    void anExpiryThatIsReplayedAtAStartDelaysNoRound() {
+        node.log.endRound(OTHER);
+        Change.Put put = new Change.Put(FilePath.of("b"), Sha256.OF_EMPTY, 0, Instant.EPOCH, THEIRS, null);
+        node.log.write(OTHER, new Change(1, List.of(), List.of(put), ByteString.EMPTY));
+
+        node.log.open(NodeId.of("third"));
+        assertThat(node.log.manifest.isRoundAwaited())
+                .as("another node has started")
+                .isTrue();
+        node.log.open(OneNodesFiles.SELF);
+        assertThat(node.log.manifest.isRoundAwaited()).isFalse();
+    }
+
     /** The other put may have needed fewer copies. */
     @Test
     void anExpiredPromiseDoesNotCountIfAnotherPutHasRegisteredTheContentSince() throws Exception {
