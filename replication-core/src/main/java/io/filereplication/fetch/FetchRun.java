@@ -408,7 +408,7 @@ final class FetchRun {
     private void onAllRejected(Request request, @Nullable RefusalCode code)
             throws FetchException, InterruptedException {
         boolean mayRetry =
-                stripes == null && code == RefusalCode.BUSY && files.stream().anyMatch(FileReception::hasReceived);
+                stripes == null && code == RefusalCode.BUSY && files.stream().anyMatch(file -> file.received() > 0);
         if (!mayRetry || ++request.busyRejections > MAX_BUSY_RETRIES) {
             throw Failures.rejected(request.peer, "the request", code);
         }

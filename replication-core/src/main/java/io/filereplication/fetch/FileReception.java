@@ -58,11 +58,7 @@ final class FileReception {
         return outcome != null ? outcome : new FetchOutcome.Failed(otherwise, received());
     }
 
-    boolean hasReceived() {
-        return received() > 0;
-    }
-
-    private long received() {
+    long received() {
         // After a failed write, the file may be shorter than at the start.
         return Math.max(0, item.destination().length() - begunAt);
     }

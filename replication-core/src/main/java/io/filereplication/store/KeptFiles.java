@@ -512,16 +512,12 @@ final class KeptFiles {
     void verified(Kept before, long index, FilePath path, FileStamp stamp, Trust trust) {
         update(before.name(), file -> {
             Trust known = file.trust() == Trust.VERIFIED ? Trust.VERIFIED : trust;
-            return !file.hasFile() || isReplaced(file, before)
+            return !file.hasFile() || !file.seen().equals(before.seen())
                     ? file
                     : file.withFile(path, stamp, known, file.isLinked())
                             .verifiedAt(index)
                             .with(file.sharing());
         });
-    }
-
-    private static boolean isReplaced(Kept file, Kept before) {
-        return !file.seen().equals(before.seen());
     }
 
     /** Marks the file as doubtful. It must be hashed before it is used again. */
@@ -579,6 +575,10 @@ final class KeptFiles {
         String name = Names.of(file.entry());
         String from = Names.inKept(name);
         locked(name, known -> {
+            if (known != null && !known.seen().equals(file.stamp())) {
+                // A damaged file is dropped without the lock of the switch. Its successor may be another path's file.
+                throw new StorageException("The kept bytes of " + file.path() + " were replaced during the switch");
+            }
             try {
                 if (spare == null && isClaimed(known) && linkOut(name, file, replaces)) {
                     return true;
@@ -660,7 +660,7 @@ final class KeptFiles {
      */
     boolean dropDamaged(Kept before) throws StorageException {
         return locked(before.name(), file -> {
-            if (file != null && isReplaced(file, before)) {
+            if (file != null && !file.seen().equals(before.seen())) {
                 return false;
             }
             doubt(before.name());

@@ -4,6 +4,7 @@ import static io.filereplication.store.StoreFixture.bytes;
 import static io.filereplication.store.StoreFixture.entry;
 import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -312,6 +313,30 @@ final class ReuseTest {
         assertThat(change(List.of(B, C), A)).containsExactly(Result.NOT_BEGUN, Result.POSTPONED);
         assertThat(receive(C)).isTrue();
         assertThat(change(List.of(B, C), A)).containsOnly(Result.PUBLISHED);
+        assertSeparateAndIntact("b", "c");
+    }
+
+    @Test
+    void aFileThatIsReplacedByALinkDuringItsSwitchIsNotPublished() throws Exception {
+        register(B, C);
+        assertThat(receive(B) && receive(C)).isTrue();
+        disk.rot(Names.inKept(Names.of(C)), 0);
+        disk.watch(new MemoryDisk.Watcher() {
+            @Override
+            public void changed(MemoryDisk now) {
+                if (now.bytes("a") == null) {
+                    now.watch(null);
+                    assertThatCode(() -> store.rehash(C, bytes -> {})).doesNotThrowAnyException();
+                }
+            }
+
+            @Override
+            public void syncs(MemoryDisk unused) {}
+        });
+
+        assertThat(change(List.of(B, C), A)).containsExactly(Result.PUBLISHED, Result.FAILED);
+        assertThat(receive(C)).isTrue();
+        assertThat(change(List.of(C))).containsExactly(Result.PUBLISHED);
         assertSeparateAndIntact("b", "c");
     }
 
