@@ -161,17 +161,15 @@ final class Collector {
     /** Ends a use. Deletes the file if that was its last claim, or plans a collection for the end of the other claims. */
     void release(Kept used) {
         kept.release(used);
-        if (kept.get(used.name()) == null || !isAllowed()) {
-            return;
-        }
         long round = host.round().getAsLong();
         Kept known = kept.get(used.name());
-        Kept file = known == null ? null : losses.review(known);
-        if (file != null
-                && file.hasFile()
-                && !isNeeded(file, name -> true)
-                && (file.removed() != null || !file.isFree(round) || !remove(file, round, null))
-                && !isSpared(file)) {
+        if (known == null || !isAllowed()) {
+            return;
+        }
+        Kept file = losses.review(known);
+        boolean isGone =
+                file.path() != null && file.removed() == null && file.isFree(round) && remove(file, round, null);
+        if (!isGone && file.hasFile() && !isSpared(file) && !isNeeded(file, name -> true)) {
             planFor(List.of(file), file.claims().round());
         }
     }
@@ -198,7 +196,7 @@ final class Collector {
     /** Returns true if the path of the file has its content, too. */
     private boolean isSecondName(Kept file) {
         PublishedFile published = file.path() == null ? null : journal.get(file.path());
-        return published != null && Names.of(published.entry()).equals(file.name());
+        return published != null && file.hasContentOf(published.entry());
     }
 
     /**
@@ -214,8 +212,7 @@ final class Collector {
         return (entry != null && isMissing(entry))
                 || (file.removed() != null && journal.lists(file.removed().entry()))
                 || host.wanted().awaited(path).stream()
-                        .anyMatch(awaited ->
-                                isMissing(awaited) && Names.of(awaited).equals(file.name()));
+                        .anyMatch(awaited -> isMissing(awaited) && file.hasContentOf(awaited));
     }
 
     private boolean isMissing(FileEntry entry) {
@@ -424,7 +421,7 @@ final class Collector {
         if (place == null && isLost(file)) {
             trash.leftEarly(deleted(file));
         }
-        if (place == null) {
+        if (place == null && ContentIndex.covers(file.sizeBytes())) {
             dropDigests(file.sha256(), file.sizeBytes());
         }
         return true;

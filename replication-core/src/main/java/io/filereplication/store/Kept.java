@@ -173,7 +173,12 @@ record Kept(
     @Nullable
     FileEntry entryIn(ManifestView manifest) {
         FileEntry entry = path == null ? null : manifest.get(path);
-        return entry != null && Names.of(entry).equals(name) ? entry : null;
+        return entry != null && hasContentOf(entry) ? entry : null;
+    }
+
+    /** For an entry of {@link #path}. Cheaper than the entry's name, which needs a hash. */
+    boolean hasContentOf(FileEntry entry) {
+        return name.startsWith(entry.sha256().hex());
     }
 
     Kept stale() {
