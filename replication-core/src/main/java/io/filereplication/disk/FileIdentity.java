@@ -9,7 +9,7 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Device and inode number of a file.
+ * Device and inode number of a file. The inode number lacks its highest bit, which some file systems use, because the journal keeps a flag there.
  *
  * <p>Java reads both numbers with one lstat but offers them only as an opaque key. Reading them by name needs a second, slow
  * lstat. This class therefore parses the text of the key, and reads the numbers by name only if the text has an unknown format.
@@ -34,7 +34,7 @@ record FileIdentity(long device, long inode) {
         try {
             return new FileIdentity(
                     Long.parseUnsignedLong(key, DEVICE.length(), comma, 16),
-                    Long.parseLong(key, comma + INODE.length(), end, 10));
+                    Long.parseLong(key, comma + INODE.length(), end, 10) & Long.MAX_VALUE);
         } catch (NumberFormatException e) {
             return null;
         }
@@ -42,7 +42,7 @@ record FileIdentity(long device, long inode) {
 
     private static FileIdentity byName(Path path) throws IOException {
         Map<String, Object> numbers = Files.readAttributes(path, "unix:dev,ino", LinkOption.NOFOLLOW_LINKS);
-        return new FileIdentity(number(numbers, "dev"), number(numbers, "ino"));
+        return new FileIdentity(number(numbers, "dev"), number(numbers, "ino") & Long.MAX_VALUE);
     }
 
     private static long number(Map<String, Object> numbers, String name) {

@@ -25,6 +25,13 @@ final class FileIdentityTest {
         }
     }
 
+    /** mergerfs reports such numbers, and the journal would take the file for a doubtful one. */
+    @Test
+    void anInodeNumberIsNeverNegative() {
+        assertThat(FileIdentity.parse("(dev=1,ino=" + (Long.MIN_VALUE + 7) + ")"))
+                .isEqualTo(new FileIdentity(1, 7));
+    }
+
     @Test
     void understandsOneFormOnly() {
         assertThat(FileIdentity.parse("(dev=fe01,ino=4711)")).isEqualTo(new FileIdentity(0xfe01, 4711));
