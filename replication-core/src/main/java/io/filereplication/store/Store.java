@@ -411,8 +411,8 @@ public final class Store implements LocalFiles {
         String known = journal.note(Note.HISTORY);
         String why = null;
         if (known.isEmpty()) {
-            if (history != null) {
-                note(Map.of(Note.HISTORY, history.toString()));
+            if (history != null) { // like trust(), this resets the journal's index, which may be from another history
+                note(Map.of(Note.DISTRUST, "", Note.HISTORY, history.toString()));
             }
         } else if (history == null || !known.equals(history.toString())) {
             why = "The files here belong to the history " + known + ", but the manifest has the history " + history;

@@ -741,6 +741,22 @@ final class StoreTest {
         assertThat(disk.published()).containsOnlyKeys(A);
     }
 
+    /** With the higher index, a replay would take the losses of the new history for recorded. */
+    @Test
+    void theFirstHistoryDoesNotInheritTheLogIndexOfAnUnknownOne() throws Exception {
+        store.close();
+        disk = new MemoryDisk();
+        store = fixture.open(disk);
+        pull("d/a", ONE, 7);
+        fixture.manifest.clear();
+        fixture.manifest.history(new UUID(0, 2));
+        fixture.manifest.applyUpTo(1);
+
+        restart();
+
+        assertThat(store.journaled()).isEqualTo(new LocalFiles.Journaled(new UUID(0, 2), 1));
+    }
+
     @Test
     void removesNothingIfTheManifestIsOlderThanTheFiles() throws Exception {
         pull("d/a", ONE, 7);
