@@ -161,11 +161,11 @@ final class Collector {
     /** Ends a use. Deletes the file if that was its last claim, or plans a collection for the end of the other claims. */
     void release(Kept used) {
         kept.release(used);
-        long round = host.round().getAsLong();
-        Kept known = kept.get(used.name());
-        if (known == null || !isAllowed()) {
+        Kept known = isAllowed() ? kept.get(used.name()) : null;
+        if (known == null) {
             return;
         }
+        long round = host.round().getAsLong();
         Kept file = losses.review(known);
         boolean isGone =
                 file.path() != null && file.removed() == null && file.isFree(round) && remove(file, round, null);
