@@ -62,8 +62,10 @@ record Kept(
         NONE,
         /** Nothing. The file takes over its inode, so no other kept file should count on that inode. */
         CLAIMED,
-        /** A pull must decide whether the file needs a copy. */
+        /** A pull must decide whether the file needs a copy. Nobody has hashed the link, so a link to an equal file is as good. */
         UNDECIDED,
+        /** A pull must decide, but only a verified copy may replace the file, because a put may rely on its hash. */
+        HASHED,
         /** A switch has found that the file needs a copy. */
         REJECTED
     }

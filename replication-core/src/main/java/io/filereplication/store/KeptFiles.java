@@ -516,7 +516,7 @@ final class KeptFiles {
                     ? file
                     : file.withFile(path, stamp, known, file.isLinked())
                             .verifiedAt(index)
-                            .with(file.sharing());
+                            .with(file.sharing() == Sharing.UNDECIDED ? Sharing.HASHED : file.sharing());
         });
     }
 

@@ -32,7 +32,6 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.LongConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -312,7 +311,7 @@ final class Reuse {
                     return link(
                             whole(entry),
                             entry.path(),
-                            Sharing.UNDECIDED,
+                            Sharing.HASHED,
                             other -> other.name().equals(file.name()));
                 }
             } catch (StorageException e) {
@@ -385,7 +384,7 @@ final class Reuse {
             return true;
         }
         // If the copy fails, the next attempt decides again: the other path may be gone by then.
-        kept.update(file.name(), now -> now.with(Sharing.UNDECIDED));
+        kept.update(file.name(), now -> now.sharing() == Sharing.UNDECIDED ? now : now.with(Sharing.HASHED));
         if (build(entry, List.of(whole(entry)))) {
             return true;
         }
@@ -406,9 +405,12 @@ final class Reuse {
                     .map(Kept::inode)
                     .collect(Collectors.toSet());
             boolean isClaimed = isFree(entry, file.inode(), claimed) || isAt(entry.path(), file.inode());
-            for (Iterator<Source> each = leaving(entry.sha256()).iterator(); !isClaimed && each.hasNext(); ) {
-                Source source = each.next();
-                isClaimed = isFree(entry, source.stamp().inode(), claimed) && relink(entry, source);
+            Iterator<PublishedFile> equal =
+                    journal.withContent(entry.sha256()).limit(MAX_EQUAL_FILES).iterator();
+            while (!isClaimed && file.sharing() == Sharing.UNDECIDED && equal.hasNext()) {
+                PublishedFile other = equal.next();
+                isClaimed =
+                        !staysPublished(other) && isFree(entry, other.stamp().inode(), claimed) && relink(entry, other);
             }
             if (isClaimed) {
                 kept.update(file.name(), now -> now.with(Sharing.CLAIMED));
@@ -424,20 +426,12 @@ final class Reuse {
                 && !isPublishedElsewhere(entry.path(), entry.sha256(), inode, this::staysPublished);
     }
 
-    /** The published files of this content that the manifest no longer has. */
-    private Stream<Source> leaving(Sha256 sha256) {
-        return journal.withContent(sha256)
-                .limit(MAX_EQUAL_FILES)
-                .filter(file -> !staysPublished(file))
-                .map(file -> new Source(file.path().value(), file.stamp()));
-    }
-
     /** Replaces the kept file of {@code entry} by a hard link to {@code source}, in one step. Returns false if that is not possible. */
-    private boolean relink(FileEntry entry, Source source) throws StorageException {
+    private boolean relink(FileEntry entry, PublishedFile source) throws StorageException {
         // Not the entry's partial file, into which a fetch may write.
         String link = parts.partials().beginCopy();
         try {
-            disk.link(source.place(), Names.inPartial(link));
+            disk.link(source.path().value(), Names.inPartial(link));
             Seen seen = disk.stat(Names.inPartial(link));
             if (seen == null || !seen.stamp().equals(source.stamp())) {
                 return false;
@@ -445,7 +439,7 @@ final class Reuse {
             kept.release(replace(link, Names.of(entry), entry.path(), source.stamp(), true));
             return true;
         } catch (StorageException e) {
-            LOG.debug("{} cannot be linked for {}", source.place(), entry.path(), e);
+            LOG.debug("{} cannot be linked for {}", source.path(), entry.path(), e);
             return false;
         } finally {
             parts.partials().end(link);

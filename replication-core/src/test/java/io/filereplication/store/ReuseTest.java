@@ -342,6 +342,24 @@ final class ReuseTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
+    void aLinkThatWasHashedForItsPutIsNotReplacedByAFileThatLosesItsPath(boolean restarts) throws Exception {
+        FileEntry x = fixture.pull(store, "x", LARGE, 1);
+        disk.rot("x", 0);
+        assertThat(store.rehash(B, bytes -> {})).isTrue();
+        assertThat(store.hold(List.of(B), false).get(0)).isNotNegative();
+        if (restarts) {
+            restart();
+        }
+
+        register(A, B);
+        assertThat(receive(B)).isTrue();
+
+        assertThat(change(List.of(B), x)).containsExactly(Result.PUBLISHED);
+        assertSeparateAndIntact("a", "b");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
     void equalFilesAreMovedWithoutACopyWhileAnotherOneStays(boolean isOrigin) throws Exception {
         FileEntry x = fixture.pull(store, "x", LARGE, 1);
         FileEntry y = fixture.pull(store, "y", LARGE, 1);
