@@ -343,15 +343,18 @@ final class ReuseTest {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void aLinkThatWasHashedForItsPutIsNotReplacedByAFileThatLosesItsPath(boolean restarts) throws Exception {
-        FileEntry x = fixture.pull(store, "x", LARGE, 1);
-        disk.rot("x", 0);
         assertThat(store.rehash(B, bytes -> {})).isTrue();
         assertThat(store.hold(List.of(B), false).get(0)).isNotNegative();
+        FileEntry x = fixture.pull(store, "x", LARGE, 1);
+        disk.rot("x", 0);
         if (restarts) {
             restart();
         }
 
         register(A, B);
+        assertThatCode(() -> receive(B))
+                .as("the first copy reads the damaged file")
+                .hasMessageContaining("could not be copied");
         assertThat(receive(B)).isTrue();
 
         assertThat(change(List.of(B), x)).containsExactly(Result.PUBLISHED);
