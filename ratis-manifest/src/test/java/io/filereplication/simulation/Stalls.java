@@ -22,6 +22,9 @@ final class Stalls {
     private static final long SECOND = 1_000_000_000L;
     private static final int NOT_READY_SECONDS = 30;
     private static final int WRITE_SECONDS = 10;
+    /** A member can wait 10 s for a relay that was slow before, and 3 s for each forgotten connection along a chain. */
+    private static final int WRITE_SECONDS_IN_FAULT = 20;
+
     private static final int RECOVERY_SECONDS = 10;
     private static final FilePath HOT = FilePath.of("hot");
     /** The time of one copy of the hot file, if it had the link for itself. */
@@ -73,7 +76,7 @@ final class Stalls {
         long begun = kernel.now();
         long end = begun + faults.between(NOT_READY_SECONDS + 5, 80) * SECOND;
         while (kernel.now() < end) {
-            write(any(others), WRITE_SECONDS, others);
+            write(any(others), WRITE_SECONDS_IN_FAULT, others);
             if (kernel.now() - begun > NOT_READY_SECONDS * SECOND) {
                 String problem =
                         life(sick).health().diskProblem().map(Object::toString).orElse("");
@@ -100,7 +103,7 @@ final class Stalls {
         world.nodes().forEach(node -> write(node, WRITE_SECONDS, world.nodes()));
         var unused = await(faults.below(120) + 10, world.nodes(), () -> false);
         world.network().forgetConnections();
-        world.nodes().forEach(node -> write(node, WRITE_SECONDS, world.nodes()));
+        world.nodes().forEach(node -> write(node, WRITE_SECONDS_IN_FAULT, world.nodes()));
     }
 
     private void hotFile() {
