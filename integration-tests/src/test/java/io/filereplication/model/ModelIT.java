@@ -151,7 +151,10 @@ class ModelIT {
                 | TooFewCopiesException
                 | FileNotLocalException
                 | StorageException e) {
-            if (expected.outcome() == Outcome.DONE) {
+            // The model does not know where the folders of S3 are, but they too must not be copied into their source.
+            boolean isForFolder = e instanceof Nodes.Rejected
+                    && String.valueOf(e.getMessage()).matches("(?s).*/folder/ would become .* is in the source .*");
+            if (expected.outcome() == Outcome.DONE && !isForFolder) {
                 throw e;
             }
         }
