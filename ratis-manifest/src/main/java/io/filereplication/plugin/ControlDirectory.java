@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.Reasons;
+import io.filereplication.setup.RaftDirectories;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.nio.file.Files;
@@ -74,7 +75,7 @@ final class ControlDirectory {
                 "node.files", settings.storageRoot().toAbsolutePath().toString());
         description.setProperty(
                 RaftServerConfigKeys.STORAGE_DIR_KEY,
-                NodeChecks.raftDirectories(ofServer).stream()
+                RaftDirectories.of(ofServer).stream()
                         .map(raft -> raft.toAbsolutePath().toString())
                         .collect(Collectors.joining(",")));
         description.setProperty(

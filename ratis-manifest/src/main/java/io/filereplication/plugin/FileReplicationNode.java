@@ -13,8 +13,12 @@ import io.filereplication.membership.Standing;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.recovery.Survivor;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.setup.PeerAddresses;
+import io.filereplication.setup.RaftDirectories;
+import io.filereplication.setup.ServerPorts;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.workaround.JvmExit;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
@@ -93,10 +97,10 @@ public final class FileReplicationNode implements AutoCloseable {
     }
 
     private void beforeStart() throws IOException {
-        NodeChecks.portIsFree("address", listening.getAddress());
+        ServerPorts.requireFree("address", listening.getAddress());
         // Ratis keeps the first address that it learns of a member, so these must come before the addresses in its log.
         server().getServerRpc().addRaftPeers(addresses);
-        NodeChecks.keepJvmAlive();
+        JvmExit.disable();
     }
 
     private void afterStart() throws IOException {
@@ -376,16 +380,16 @@ public final class FileReplicationNode implements AutoCloseable {
             RaftGroup members = FileReplicationPlugin.Builder.given("a group: setGroup", group);
             Path storage = FileReplicationPlugin.Builder.given("a directory for files: setStorageRoot", storageRoot);
             Path raft = FileReplicationPlugin.Builder.given("a directory for Raft: setRaftDirectory", raftDirectory);
-            NodeChecks.peer(self);
-            NodeChecks.peers(members);
+            PeerAddresses.requireComplete(self);
+            PeerAddresses.requireComplete(members);
             Collection<RaftPeer> known = addresses == null ? members.getPeers() : addresses;
-            known.forEach(NodeChecks::peer);
-            RaftPeer listening = NodeChecks.listening(self, properties);
-            NodeChecks.hostsAreKnown(listening);
+            known.forEach(PeerAddresses::requireComplete);
+            RaftPeer listening = ServerPorts.listening(self, properties);
+            PeerAddresses.requireKnownHosts(listening);
             boolean usesSecretTls = hasSecretTls || NodeChecks.needsSecretTls(listening, properties, parameters);
             RaftProperties settings = serverProperties(listening, raft);
-            NodeChecks.portsAreFree(listening, settings, parameters);
-            NodeChecks.hasNoForeignGroup(raft, members.getGroupId(), settings);
+            ServerPorts.requireFree(listening, settings, parameters);
+            RaftDirectories.requireNoForeignGroup(raft, members.getGroupId(), settings);
             Enrollment enrollment = new Enrollment(self, members, joins, bootstrapTimeout, raft.resolve("joining"));
             FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
                     .setClusterName(clusterName)
@@ -396,7 +400,7 @@ public final class FileReplicationNode implements AutoCloseable {
                             .withEvents(events)
                             .withResolver(resolver)
                             .withAddresses(known));
-            if (NodeChecks.isOnGrpc(settings, parameters)) {
+            if (ServerPorts.isOnGrpc(settings, parameters)) {
                 builder.shipSnapshots();
             }
             if (usesSecretTls) {
@@ -455,7 +459,7 @@ public final class FileReplicationNode implements AutoCloseable {
             RaftProperties settings = OwnedServer.ownProperties(properties);
             NodeChecks.dataStream(settings);
             NodeChecks.confirmedEntries(settings);
-            NodeChecks.raftDirectory(settings, raft);
+            RaftDirectories.requireOnly(settings, raft);
             RaftServerConfigKeys.setStorageDir(settings, List.of(raft.toFile()));
             InetSocketAddress address = NetUtils.createSocketAddr(listening.getAddress());
             GrpcConfigKeys.Server.setHost(settings, address.getHostString());

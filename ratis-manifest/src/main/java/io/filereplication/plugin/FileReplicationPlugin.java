@@ -12,6 +12,8 @@ import io.filereplication.membership.Participation;
 import io.filereplication.membership.Standing;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.setup.PeerAddresses;
+import io.filereplication.setup.ServerPorts;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.stream.AddressBook;
@@ -281,8 +283,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
         Objects.requireNonNull(server, "server");
         setup.check(server);
         // The server reports the wildcard address even if its gRPC port is bound to one host.
-        RaftPeer listening = NodeChecks.listening(server.getPeer(), server.getProperties());
-        List<String> exposed = NodeChecks.exposed(listening, server.getProperties(), parameters);
+        RaftPeer listening = ServerPorts.listening(server.getPeer(), server.getProperties());
+        List<String> exposed = ServerPorts.exposed(listening, server.getProperties(), parameters);
         if (groups.serverStarted(server, !exposed.isEmpty())) {
             warnOf(exposed, server);
         }
@@ -473,7 +475,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * @throws IllegalArgumentException if a peer has no data stream address, or an invalid one
          */
         public Builder setDataStreamAddresses(Collection<RaftPeer> members) {
-            members.forEach(peer -> NodeChecks.dataStreamAddress(peer.getId(), peer.getDataStreamAddress()));
+            members.forEach(peer -> PeerAddresses.requireDataStream(peer.getId(), peer.getDataStreamAddress()));
             dataStreamAddresses = List.copyOf(members);
             return this;
         }
@@ -558,7 +560,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             NodeChecks.bouncyCastle();
             NodeChecks.dataStream(same);
             NodeChecks.confirmedEntries(same);
-            NodeChecks.portsDiffer(same, installedIn);
+            ServerPorts.requireDistinct(same, installedIn);
             if (!NodeChecks.transport(same, installedIn)) {
                 LOG.warn(
                         "{}: {} is {}: a follower may confirm log entries that it does not have. Stop all members, leave the"

@@ -8,6 +8,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.plugin.MemberChange.Members;
+import io.filereplication.setup.RaftDirectories;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.InitialPeers;
@@ -144,12 +145,12 @@ final class GroupBeside {
 
     /** Returns true if Ratis has stored a configuration of the group. */
     private boolean hasMembers(RaftGroupId group) {
-        return NodeChecks.raftDirectories(context.node().properties, group).stream()
+        return RaftDirectories.of(context.node().properties, group).stream()
                 .anyMatch(directory -> Files.exists(directory.resolve(CONFIGURATION)));
     }
 
     private List<Path> joinedMarkers() {
-        return NodeChecks.raftDirectories(context.node().properties, id).stream()
+        return RaftDirectories.of(context.node().properties, id).stream()
                 .map(directory -> directory.resolveSibling(directory.getFileName() + JOINED))
                 .toList();
     }
@@ -180,7 +181,7 @@ final class GroupBeside {
      * elect a leader. The directory may have a vote, so it must not be deleted. Call this before the server is built.
      */
     static void hideIfEmpty(RaftGroupId id, RaftProperties properties) throws IOException {
-        for (Path directory : NodeChecks.raftDirectories(properties, id)) {
+        for (Path directory : RaftDirectories.of(properties, id)) {
             if (Files.isDirectory(directory)
                     && !Files.exists(directory.resolve(CONFIGURATION))
                     && RaftDirectory.examine(directory, properties).isEmpty()) {
@@ -194,7 +195,7 @@ final class GroupBeside {
      * Ratis's files, only the vote and the empty log stay.
      */
     static void unhide(RaftGroupId id, RaftProperties properties) throws IOException {
-        for (Path directory : NodeChecks.raftDirectories(properties, id)) {
+        for (Path directory : RaftDirectories.of(properties, id)) {
             if (Files.isDirectory(hidden(directory)) && !Files.exists(directory)) {
                 for (File file : Objects.requireNonNullElse(
                         hidden(directory).resolve("current").toFile().listFiles(File::isFile), new File[0])) {
@@ -332,7 +333,7 @@ final class GroupBeside {
                 replies.put(member.getId(), request(member));
             }
         }
-        if (NodeChecks.raftDirectories(context.node().properties, id).stream()
+        if (RaftDirectories.of(context.node().properties, id).stream()
                 .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
             replies.put(self, new Reply.Established(List.of()));
         }
@@ -462,7 +463,7 @@ final class GroupBeside {
 
     private void add(RaftServer server, List<RaftPeer> members) throws IOException {
         unhide(id, context.node().properties);
-        if (NodeChecks.raftDirectories(context.node().properties, id).stream().noneMatch(Files::exists)) {
+        if (RaftDirectories.of(context.node().properties, id).stream().noneMatch(Files::exists)) {
             // Ratis chooses none of several storage directories. On one disk, neither log can be missing alone.
             File own = server.getDivision(ofApplication)
                     .getRaftStorage()

@@ -14,6 +14,7 @@ import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.JoinHandler;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.pull.PullerConfig;
+import io.filereplication.setup.RaftDirectories;
 import io.filereplication.status.JoinReply;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.store.LocalFiles;
@@ -189,7 +190,7 @@ final class GroupParts implements AutoCloseable {
 
     private static void requireOwn(ManifestStateMachine machine, RaftProperties properties, RaftGroupId group)
             throws StorageException {
-        for (Path directory : NodeChecks.raftDirectories(properties, group)) {
+        for (Path directory : RaftDirectories.of(properties, group)) {
             try {
                 machine.requireOwn(directory, properties);
             } catch (IOException e) {

@@ -17,6 +17,7 @@ import io.filereplication.membership.MembershipReport;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Standing;
+import io.filereplication.setup.RaftDirectories;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
@@ -132,7 +133,7 @@ final class GroupRaft {
     private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
         GroupSettings settings = context.settings();
         LogWitness witness = new LogWitness(context.self(), settings.storageRoot(), store.journaled(), context.log());
-        for (Path directory : NodeChecks.raftDirectories(context.node().properties, settings.group())) {
+        for (Path directory : RaftDirectories.of(context.node().properties, settings.group())) {
             try {
                 witness.restoreTerm(directory.resolve("current"));
             } catch (IOException e) {

@@ -8,6 +8,7 @@ import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.recovery.Survivor;
+import io.filereplication.setup.RaftDirectories;
 import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.LeftOverGroup;
 import java.io.File;
@@ -98,8 +99,7 @@ final class GroupTable {
             add(settings.withGroup(id), null, settings.group());
             GroupBeside.hideIfEmpty(id, shared.properties);
         } catch (IOException e) {
-            throw GroupRaft.unusable(
-                    NodeChecks.raftDirectories(shared.properties, id).get(0), e);
+            throw GroupRaft.unusable(RaftDirectories.of(shared.properties, id).get(0), e);
         }
     }
 
@@ -112,8 +112,8 @@ final class GroupTable {
             throws StorageException {
         RaftGroupId id = settings.group();
         Path root = settings.storageRoot().toAbsolutePath().normalize();
-        for (Path raftDirectory : NodeChecks.raftDirectories(shared.properties)) {
-            NodeChecks.apart(root, raftDirectory);
+        for (Path raftDirectory : RaftDirectories.of(shared.properties)) {
+            RaftDirectories.requireApart(root, raftDirectory);
         }
         awaitClosed(id);
         reserve(id, root);
@@ -148,7 +148,7 @@ final class GroupTable {
 
     private void finishRecovery(GroupSettings settings) throws StorageException {
         RaftPeer self = RaftPeer.newBuilder().setId(shared.self.value()).build();
-        for (Path raft : NodeChecks.raftDirectories(shared.properties)) {
+        for (Path raft : RaftDirectories.of(shared.properties)) {
             try (Survivor survivor =
                     new Survivor(self, RaftIds.groupId(settings.group()), settings.storageRoot(), raft)) {
                 survivor.finishInterrupted();
@@ -160,7 +160,7 @@ final class GroupTable {
 
     /** Call this when Ratis has created the group's directory. */
     private void mark(RaftGroupId id) {
-        for (Path directory : NodeChecks.raftDirectories(shared.properties, id)) {
+        for (Path directory : RaftDirectories.of(shared.properties, id)) {
             try {
                 if (Files.isDirectory(directory) && !Files.exists(directory.resolve(FILE_GROUP))) {
                     DurableFiles.LOCAL.create(directory.resolve(FILE_GROUP));
@@ -182,7 +182,7 @@ final class GroupTable {
         if (ofApplication.stream().map(GroupBeside::idOf).anyMatch(id::equals)) {
             return true;
         }
-        boolean isMarked = NodeChecks.raftDirectories(shared.properties, id).stream()
+        boolean isMarked = RaftDirectories.of(shared.properties, id).stream()
                 .anyMatch(directory -> Files.exists(directory.resolve(FILE_GROUP)));
         RaftDirectory marked = isMarked ? stored(id) : null;
         return marked != null && marked.foreign().isEmpty();
@@ -190,7 +190,7 @@ final class GroupTable {
 
     /** The groups that have a Raft directory. */
     List<RaftGroupId> storedIds() {
-        return NodeChecks.raftDirectories(shared.properties).stream()
+        return RaftDirectories.of(shared.properties).stream()
                 .flatMap(raft -> Stream.ofNullable(raft.toFile().listFiles(File::isDirectory)))
                 .flatMap(Stream::of)
                 .map(File::getName)
@@ -281,7 +281,7 @@ final class GroupTable {
 
     /** Examines the group's Raft directory. Returns null if it has none. Ratis rejects a group that has several. */
     private @Nullable RaftDirectory stored(RaftGroupId id) {
-        for (Path directory : NodeChecks.raftDirectories(shared.properties, id)) {
+        for (Path directory : RaftDirectories.of(shared.properties, id)) {
             if (Files.isDirectory(directory)) {
                 try {
                     return RaftDirectory.examine(directory, shared.properties);

@@ -6,6 +6,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.plugin.MemberChangeException.Kind;
+import io.filereplication.setup.PeerAddresses;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
@@ -279,7 +280,7 @@ public final class MemberChange {
     private List<RaftPeer> add(RaftPeer joining, UnaryOperator<Members> wanted, Duration timeout)
             throws MemberChangeException, InterruptedException {
         // The data stream address is optional.
-        NodeChecks.peer(
+        PeerAddresses.requireComplete(
                 AddressBook.hasAddress(joining)
                         ? joining
                         : RaftPeer.newBuilder(joining)

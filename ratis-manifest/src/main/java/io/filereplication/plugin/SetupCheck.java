@@ -5,6 +5,9 @@ import static io.filereplication.plugin.LocalServer.division;
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.setup.PeerAddresses;
+import io.filereplication.setup.RaftDirectories;
+import io.filereplication.setup.ServerPorts;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.workaround.InitialPeers;
@@ -128,7 +131,7 @@ final class SetupCheck {
         this.shipsSnapshots = shipsSnapshots;
         this.fileGroups = fileGroups;
         this.isOnDemand = isOnDemand;
-        for (Path directory : NodeChecks.raftDirectories(properties)) {
+        for (Path directory : RaftDirectories.of(properties)) {
             for (File group : Objects.requireNonNullElse(directory.toFile().listFiles(), new File[0])) {
                 if (new File(group, REJECTED).exists()) {
                     continue;
@@ -232,7 +235,7 @@ final class SetupCheck {
 
     /** Creates or deletes the marker of a rejected start. Does nothing unless the server has created the group's directory. */
     private void setRejected(RaftGroupId group, boolean isRejected) {
-        for (Path directory : NodeChecks.raftDirectories(properties, group)) {
+        for (Path directory : RaftDirectories.of(properties, group)) {
             Path marker = directory.resolve(REJECTED);
             try {
                 if (!isRejected) {
@@ -296,7 +299,7 @@ final class SetupCheck {
     }
 
     private void checkParameters(Findings findings) {
-        if (!isCustomized && NodeChecks.isOnGrpc(properties, parameters)) {
+        if (!isCustomized && ServerPorts.isOnGrpc(properties, parameters)) {
             if (GrpcConfigKeys.Server.servicesCustomizer(parameters) == customizer) {
                 findings.mistakes.add("The server does not use the plugin's Parameters, so it serves no files: call"
                         + " setParameters(parameters) on the RaftServer.Builder with the object that the plugin got, and build"
@@ -392,10 +395,9 @@ final class SetupCheck {
             checkAddresses(server, group, files, findings);
         }
         // The directories of a server with another storage setting were not listed, so its groups may be old.
-        boolean isNew =
-                NodeChecks.raftDirectories(server.getProperties()).equals(NodeChecks.raftDirectories(properties))
-                        && !(files == null && (isWrapped || hasCheckpoints) ? shippedBefore : stored)
-                                .contains(id.getUuid().toString());
+        boolean isNew = RaftDirectories.of(server.getProperties()).equals(RaftDirectories.of(properties))
+                && !(files == null && (isWrapped || hasCheckpoints) ? shippedBefore : stored)
+                        .contains(id.getUuid().toString());
         return isNew && group.getPeers().size() != 1 && (files != null || needsWrapper || hasCheckpoints);
     }
 
@@ -413,7 +415,7 @@ final class SetupCheck {
                 boolean needsAdmin = files.raft.beside().isPresent(); // otherwise only for a change of members
                 checkService("Admin", GrpcConfigKeys.Admin.PORT_KEY, member.getAdminAddress(), needsAdmin, findings);
             }
-            if (address == null && NodeChecks.isOnGrpc(properties, parameters)) {
+            if (address == null && ServerPorts.isOnGrpc(properties, parameters)) {
                 continue; // the members request it, see PeerDiscovery
             }
             if (address == null && isSelf) {
@@ -428,7 +430,7 @@ final class SetupCheck {
                             + address + ": give each the host and the port of its own server");
                 }
                 try {
-                    NodeChecks.dataStreamAddress(id, address);
+                    PeerAddresses.requireDataStream(id, address);
                     if (isSelf) {
                         checkOwnAddress(server, member, address, findings);
                     }
@@ -448,7 +450,7 @@ final class SetupCheck {
     /** Checks that a service with a port of its own has a {@code published} address. Otherwise Ratis's client calls the Raft address. */
     private void checkService(String name, String key, @Nullable String published, boolean isNeeded, Findings to) {
         int port = properties.getInt(key, 0);
-        if (NodeChecks.isOwnPort(port, GrpcConfigKeys.Server.port(properties))
+        if (ServerPorts.isOwnPort(port, GrpcConfigKeys.Server.port(properties))
                 && (published == null || published.isEmpty())) {
             String message = key + " is " + port + ", but peer " + self + " has no such address, so no member can call"
                     + " it: call set" + name + "Address on each RaftPeer. If the group has run before, also pass these"

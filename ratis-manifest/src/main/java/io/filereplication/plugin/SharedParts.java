@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.client.MemberConnections;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.setup.ServerPorts;
 import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.PortProbes;
 import io.filereplication.time.BandwidthLimits;
@@ -40,7 +41,7 @@ final class SharedParts implements AutoCloseable {
     final String clusterName;
 
     final RaftProperties properties;
-    /** See {@link NodeChecks#forClients}. */
+    /** See {@link ServerPorts#forClients}. */
     final Parameters parameters;
 
     final ReplicationSettings settings;
@@ -77,7 +78,7 @@ final class SharedParts implements AutoCloseable {
         this.self = self;
         this.clusterName = clusterName;
         this.properties = properties;
-        this.parameters = NodeChecks.forClients(properties, parameters);
+        this.parameters = ServerPorts.forClients(properties, parameters);
         this.settings = settings;
         this.secrets = secrets;
         groupThreads = new SharedThreads(self + "-groups");

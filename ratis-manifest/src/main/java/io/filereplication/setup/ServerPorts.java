@@ -1,0 +1,186 @@
+package io.filereplication.setup;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.NetworkInterface;
+import java.net.ServerSocket;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcConfigKeys.Admin;
+import org.apache.ratis.grpc.GrpcConfigKeys.Client;
+import org.apache.ratis.grpc.GrpcFactory;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.security.TlsConf;
+import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
+import org.apache.ratis.util.NetUtils;
+import org.jspecify.annotations.Nullable;
+
+/** The ports that a Ratis server opens, with their transport and their TLS. */
+public final class ServerPorts {
+    private ServerPorts() {}
+
+    /** Returns true if members talk over gRPC, also with an application's own RPC type. Only there can interceptors reply for Ratis. */
+    public static boolean isOnGrpc(RaftProperties properties, Parameters parameters) {
+        return RaftConfigKeys.Rpc.type(properties, ignored -> {}).newFactory(parameters) instanceof GrpcFactory;
+    }
+
+    /**
+     * Returns {@code peer} with the addresses that a server with these properties listens on: those of {@code raft.grpc.server.*}
+     * and {@code raft.netty.dataStream.*}, or else the peer's own.
+     */
+    public static RaftPeer listening(RaftPeer peer, RaftProperties properties) {
+        String raftHost = GrpcConfigKeys.Server.host(properties);
+        String streamHost = NettyConfigKeys.DataStream.host(properties);
+        return RaftPeer.newBuilder(peer)
+                .setAddress(listening(peer.getAddress(), raftHost, GrpcConfigKeys.Server.port(properties)))
+                .setDataStreamAddress(
+                        listening(peer.getDataStreamAddress(), streamHost, NettyConfigKeys.DataStream.port(properties)))
+                .build();
+    }
+
+    private static String listening(String otherwise, @Nullable String host, int port) {
+        InetSocketAddress address = NetUtils.createSocketAddr(otherwise);
+        String listened = host == null || host.isEmpty() ? address.getHostString() : host;
+        return listenAddress(listened, port > 0 ? port : address.getPort());
+    }
+
+    /** Returns the addresses beyond loopback on which the node listens without mutual TLS. */
+    public static List<String> exposed(RaftPeer listening, RaftProperties properties, Parameters parameters) {
+        return ports(listening, properties, parameters).stream()
+                .filter(port -> !isLoopback(port.address()))
+                .filter(port -> port.tls() == null || !port.tls().isMutualTls())
+                .map(Port::address)
+                .toList();
+    }
+
+    /** A port that a server listens on. */
+    private record Port(
+            String what, String address, @Nullable TlsConf tls) {}
+
+    private static List<Port> ports(RaftPeer listening, RaftProperties properties, Parameters parameters) {
+        TlsConf grpc = GrpcConfigKeys.TLS.conf(parameters);
+        List<Port> ports = new ArrayList<>();
+        ports.add(new Port("address", listening.getAddress(), either(GrpcConfigKeys.Server.tlsConf(parameters), grpc)));
+        ports.add(new Port(
+                "data port", listening.getDataStreamAddress(), NettyConfigKeys.DataStream.Server.tlsConf(parameters)));
+        int raftPort = NetUtils.createSocketAddr(listening.getAddress()).getPort();
+        if (isOwnPort(Admin.port(properties), raftPort)) {
+            String address = listenAddress(Admin.host(properties), Admin.port(properties));
+            ports.add(new Port("admin address", address, either(Admin.tlsConf(parameters), grpc)));
+        }
+        if (isOwnPort(Client.port(properties), raftPort)) {
+            String address = listenAddress(Client.host(properties), Client.port(properties));
+            ports.add(new Port("client address", address, either(Client.tlsConf(parameters), grpc)));
+        }
+        return ports;
+    }
+
+    /** Returns true if Ratis opens {@code port} for its admin or client service. Otherwise that service shares the Raft port and its TLS. */
+    public static boolean isOwnPort(int port, int raftPort) {
+        return port > 0 && port != raftPort;
+    }
+
+    /** Returns a read-only view for clients of other members. Ratis's client would use the TLS of a service also at the Raft port. */
+    public static Parameters forClients(RaftProperties properties, Parameters ofServer) {
+        int raftPort = GrpcConfigKeys.Server.port(properties);
+        Map<String, Integer> ports = Map.of(
+                Admin.TLS_CONF_PARAMETER, Admin.port(properties), Client.TLS_CONF_PARAMETER, Client.port(properties));
+        return new Parameters() {
+            @Override
+            public <T> T get(String key, Class<T> type) {
+                boolean isShared = ports.containsKey(key) && !isOwnPort(ports.get(key), raftPort);
+                return ofServer.get(isShared ? GrpcConfigKeys.Server.TLS_CONF_PARAMETER : key, type);
+            }
+        };
+    }
+
+    private static @Nullable TlsConf either(@Nullable TlsConf ofPort, @Nullable TlsConf otherwise) {
+        return ofPort != null ? ofPort : otherwise;
+    }
+
+    /** Joins the host and the port of Ratis's settings. There, an IPv6 address may lack its brackets, and no host means every interface. */
+    private static String listenAddress(@Nullable String host, int port) {
+        return NetUtil.toSocketAddressString(host == null || host.isEmpty() ? "0.0.0.0" : host, port);
+    }
+
+    private static boolean isLoopback(String address) {
+        InetAddress resolved = NetUtils.createSocketAddr(address).getAddress();
+        return resolved != null && resolved.isLoopbackAddress();
+    }
+
+    /**
+     * Checks that a server with these properties does not open the same port twice. Ratis opens the ports of gRPC and of the data
+     * stream independently, and ends the JVM if a gRPC port is taken.
+     */
+    public static void requireDistinct(RaftProperties properties, Parameters parameters) {
+        RaftPeer.Builder unset = RaftPeer.newBuilder().setId("self").setAddress("0.0.0.0:0");
+        RaftPeer listening = listening(unset.setDataStreamAddress("0.0.0.0:0").build(), properties);
+        List<Port> ports = ports(listening, properties, parameters);
+        for (Port port : ports) {
+            for (Port other : ports.subList(0, ports.indexOf(port))) {
+                if (overlap(NetUtils.createSocketAddr(port.address()), NetUtils.createSocketAddr(other.address()))) {
+                    throw new IllegalArgumentException("The " + other.what() + " " + other.address() + " and the "
+                            + port.what() + " " + port.address()
+                            + " are the same port: give each its own");
+                }
+            }
+        }
+    }
+
+    /** Returns true if a server cannot listen at both addresses. Port 0 stands for any free port. */
+    private static boolean overlap(InetSocketAddress one, InetSocketAddress other) {
+        InetAddress host = one.getAddress();
+        InetAddress otherHost = other.getAddress();
+        return one.getPort() != 0
+                && one.getPort() == other.getPort()
+                && host != null
+                && otherHost != null
+                && (host.isAnyLocalAddress() || otherHost.isAnyLocalAddress() || host.equals(otherHost));
+    }
+
+    /**
+     * Checks that all ports of the server are free. Call this before the server is built, because Ratis ends the JVM if a gRPC
+     * port is taken.
+     *
+     * @param listening see {@link #listening}
+     */
+    public static void requireFree(RaftPeer listening, RaftProperties properties, Parameters parameters)
+            throws IOException {
+        for (Port port : ports(listening, properties, parameters)) {
+            requireFree(port.what(), port.address());
+        }
+    }
+
+    /** Checks that the port is free. */
+    public static void requireFree(String what, String address) throws IOException {
+        InetSocketAddress wanted = NetUtils.createSocketAddr(address);
+        try (ServerSocket probe = new ServerSocket()) {
+            probe.setReuseAddress(true);
+            probe.bind(wanted);
+        } catch (IOException e) {
+            throw new IOException("Cannot listen at the " + what + " " + address + ": " + e.getMessage() + ". "
+                    + (isOfThisMachine(wanted)
+                            ? "Stop what uses the port, or choose another"
+                            : "If other members reach this node through another machine or a container's host, set the "
+                                    + "address to listen at: node.listen of a stand-alone node, "
+                                    + GrpcConfigKeys.Server.HOST_KEY
+                                    + " and "
+                                    + NettyConfigKeys.DataStream.HOST_KEY + " of any other"));
+        }
+    }
+
+    private static boolean isOfThisMachine(InetSocketAddress address) throws IOException {
+        InetAddress host = address.getAddress();
+        return host != null
+                && (host.isLoopbackAddress()
+                        || host.isAnyLocalAddress()
+                        || NetworkInterface.getByInetAddress(host) != null);
+    }
+}
