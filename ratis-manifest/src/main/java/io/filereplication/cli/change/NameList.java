@@ -33,6 +33,8 @@ public final class NameList {
     private static final Pattern PADDED =
             Pattern.compile("(?:^|=)[%1$s]|[%1$s](?:=|$)".formatted(SettingText.QUOTES + SettingText.BLANKS));
 
+    private static final Pattern BLANK = Pattern.compile("[" + SettingText.BLANKS + "]+");
+
     private final String list;
     private final Streams streams;
     private final Sink<String> names;
@@ -62,7 +64,7 @@ public final class NameList {
     /**
      * Like the other {@code each}, but goes on after a name that is not valid UTF-8.
      *
-     * @param names receives the names in their order. Empty names are skipped
+     * @param names receives the names in their order. Empty names and blank lines are skipped
      * @param invalid receives the names that are not valid UTF-8, with U+FFFD in place of the invalid bytes
      */
     public static void each(String list, Streams streams, Sink<String> names, Sink<String> invalid)
@@ -119,6 +121,7 @@ public final class NameList {
         String text = new String(name, 0, length, StandardCharsets.UTF_8);
         // Editors of Windows begin a file with a byte order mark.
         text = number == 1 && text.startsWith("\uFEFF") ? text.substring(1) : text;
+        text = hasLines && BLANK.matcher(text).matches() ? "" : text;
         if (hasLines && warnings < MAX_WARNINGS && PADDED.matcher(text).find()) {
             String warning = "Warning: line " + number + " of " + list + ", <" + text + ">, has quotes or spaces that"
                     + " count as a part of a name: remove them, or separate the names by NUL if they are intended";

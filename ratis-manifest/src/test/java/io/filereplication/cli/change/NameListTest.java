@@ -66,6 +66,16 @@ class NameListTest {
         assertThat(names("a\r\nb\0")).containsExactly("a\r\nb");
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"   ", "\t", " \u00a0"})
+    void aBlankLineIsSkippedButABlankNameBeforeNulIsNot(String blank) throws Exception {
+        String list = blank + "\na=b\r\n" + blank + "\r\nc=d\n" + blank;
+
+        assertThat(names(list)).containsExactly("a=b", "c=d");
+        assertThat(warnings(list)).isEmpty();
+        assertThat(names(blank + "\0")).containsExactly(blank);
+    }
+
     @Test
     void theWarningsOfALongListEnd() throws Exception {
         assertThat(warnings("\"a\"\n".repeat(1_000))).hasLineCount(10).containsOnlyOnce("Further lines");
