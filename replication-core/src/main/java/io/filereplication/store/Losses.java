@@ -70,8 +70,12 @@ final class Losses {
     }
 
     private Removed removed(FileEntry entry, boolean isLost) {
-        return new Removed(
-                new DeletedFile(entry, Instant.ofEpochMilli(host.clock().millis())), isLost);
+        return removed(entry, isLost, host.clock().millis());
+    }
+
+    /** The files of one change or switch must get the same time, because an operator selects a removal by its time. */
+    private static Removed removed(FileEntry entry, boolean isLost, long atMillis) {
+        return new Removed(new DeletedFile(entry, Instant.ofEpochMilli(atMillis)), isLost);
     }
 
     /** See {@link LocalFiles#deregistered}. Returns the unpublished files among {@code old}, for which no switch will follow. */
@@ -81,8 +85,9 @@ final class Losses {
         boolean isJournaled = isReplaying && manifest.appliedIndex() < journaledIndex && journal.trusts(manifest);
         Predicate<FileEntry> isMoved = Moves.among(old, puts);
         List<Kept> unpublished = new ArrayList<>();
+        long atMillis = host.clock().millis();
         for (FileEntry entry : old) {
-            Removed removed = removed(entry, !isMoved.test(entry));
+            Removed removed = removed(entry, !isMoved.test(entry), atMillis);
             boolean isAwaited = !journal.lists(entry) && isAwaited(entry);
             boolean isPublished = isAtPath(entry);
             boolean isNoted = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.isLost()));
@@ -134,12 +139,13 @@ final class Losses {
     void leaving(List<Removed> byDefault) {
         for (Removed implied : byDefault) {
             FileEntry entry = implied.entry();
+            long atMillis = implied.file().at().toEpochMilli();
             boolean isOvertaken = overtaken.remove(entry.path());
             Kept file = kept.update(Names.of(entry), known -> {
                 Removed logged = known.removed();
                 Removed removed = logged != null && logged.covers(entry)
-                        ? (isOvertaken ? logged : removed(logged.entry(), logged.isLost()))
-                        : removed(entry, true);
+                        ? (isOvertaken ? logged : removed(logged.entry(), logged.isLost(), atMillis))
+                        : removed(entry, true, atMillis);
                 return known.with(entry.path()).with(known.claims().withRemoved(removed));
             });
             Removed removed = Objects.requireNonNull(file.removed());

@@ -124,6 +124,19 @@ final class TrashTest {
     }
 
     @Test
+    void theFilesOfOneRemovalHaveOneTime() throws Exception {
+        FileEntry[] files = {put("a", SMALL), put("b", SMALL)};
+        fixture.onClock = () -> fixture.now = fixture.now.plusMillis(1);
+
+        change(List.of(), SMALL, files);
+
+        List<Instant> times = store.deleted("").map(DeletedFile::at).toList();
+        assertThat(times).hasSize(2).containsOnly(times.get(0));
+        restart();
+        assertThat(store.deleted("").map(DeletedFile::at)).isEqualTo(times);
+    }
+
+    @Test
     void aLostFileWaitsForItsRoundAndIsListedMeanwhile() throws Exception {
         FileEntry file = lose("a", SMALL);
         DeletedFile deleted = new DeletedFile(file, fixture.now);
