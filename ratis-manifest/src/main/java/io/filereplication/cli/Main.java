@@ -219,6 +219,7 @@ public final class Main {
             }
             return Arguments.duration(text);
         });
+        all.registerConverter(java.time.Instant.class, Arguments::time);
         all.setExecutionStrategy(parsed -> {
             for (CommandLine each : parsed.asCommandLineList()) {
                 if (each.getCommand() instanceof Subcommand command) {

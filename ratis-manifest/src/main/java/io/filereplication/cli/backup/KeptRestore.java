@@ -5,6 +5,7 @@ import io.filereplication.FilePath;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.change.Operation;
 import io.filereplication.cli.change.Parts;
+import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
@@ -14,23 +15,25 @@ import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.PathOutcome;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.LongSummaryStatistics;
 import java.util.Set;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
 
 /** Executes {@code restore PATH}: chooses among the deleted and replaced versions that the node keeps, and registers them again. Used once. */
 final class KeptRestore {
-    /** Deletes that are further apart are separate events, such as a compaction and a mistake. Undoing both would show rows twice. */
-    private static final Duration ONE_EVENT = Duration.ofMinutes(10);
+    /** Removals that are further apart are undone together only if the user says how far to go back. */
+    private static final Duration MAX_UNBOUNDED_SPAN = Duration.ofMinutes(10);
 
     private final RestoreCommand command;
     private final Streams streams;
@@ -38,8 +41,6 @@ final class KeptRestore {
     private final Instant now;
     /** Paths whose last version this node still shows, so that it is not among the kept ones. */
     private final Set<FilePath> outdated = new HashSet<>();
-    /** The times at which the chosen files of directories lost their paths, in milliseconds. */
-    private final LongSummaryStatistics times = new LongSummaryStatistics();
 
     private final Set<String> unrestored;
     private long replacedStay;
@@ -64,12 +65,18 @@ final class KeptRestore {
     }
 
     int run(Commit commit) throws CommandFailure, IOException {
-        try (Parts parts = Parts.inSafeOrder()) {
-            if (!choose(parts)) {
+        try (Parts parts = Parts.inSafeOrder();
+                RemovalTimeline removals = new RemovalTimeline()) {
+            DoneProto listed = choose(parts, removals);
+            if (listed == null) {
                 return runOnOlderNode(commit);
             }
-            requireOneEvent();
             requireUnregistered();
+            RemovalTimeline.Span span = removals.span(listed);
+            if (span != null) {
+                requireShort(span, commit);
+                warnOfCompaction(span, commit);
+            }
             int code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
             report();
             return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
@@ -77,7 +84,7 @@ final class KeptRestore {
     }
 
     private int runOnOlderNode(Commit commit) throws CommandFailure, IOException {
-        if (hasDirectory() || command.version != null || command.since != null || command.dryRun) {
+        if (hasDirectory() || command.selectsVersions() || command.dryRun) {
             throw ExitCode.USAGE.because(
                     "The node has an older release, which restores only deleted files: name each file, and give no options");
         }
@@ -87,10 +94,10 @@ final class KeptRestore {
         return commit.run(command);
     }
 
-    /** Returns false if the node has an older build. */
-    private boolean choose(Parts parts) throws CommandFailure, IOException {
+    /** Returns the node's last reply, or null if the node is too old to list versions. */
+    private @Nullable DoneProto choose(Parts parts, RemovalTimeline removals) throws CommandFailure, IOException {
         VersionsProto.Builder request = VersionsProto.newBuilder().addAllRestored(paths.outermost());
-        KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, parts));
+        KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, parts, removals));
         var done = command.node.runIfKnown(RequestProto.newBuilder().setVersions(request), reply -> {
             if (reply.hasFinding()) {
                 outdated.add(Operation.path(reply.getFinding().getPath()));
@@ -101,10 +108,11 @@ final class KeptRestore {
             }
         });
         versions.end();
-        return done != null;
+        return done;
     }
 
-    private void choose(List<KeptVersions.Version> ofPath, Parts parts) throws CommandFailure, IOException {
+    private void choose(List<KeptVersions.Version> ofPath, Parts parts, RemovalTimeline removals)
+            throws CommandFailure, IOException {
         FilePath path = ofPath.get(0).entry().path();
         KeptVersions.Version chosen = ofPath.stream()
                 .filter(this::isWanted)
@@ -123,8 +131,8 @@ final class KeptRestore {
             replacedStay++;
             return;
         }
-        if (!isNamed) {
-            times.accept(chosen.at().toEpochMilli());
+        if (!isNamed && command.since == null && command.removedFrom == null) {
+            removals.add(chosen);
         }
         for (FilePath above = path.parent(); above != null; above = above.parent()) {
             unrestored.remove(above.value() + "/");
@@ -139,17 +147,50 @@ final class KeptRestore {
     private boolean isWanted(KeptVersions.Version version) {
         return (command.version == null
                         || version.entry().contentLsn().toString().equals(command.version))
-                && (command.since == null || !version.at().isBefore(now.minus(command.since)));
+                && (command.since == null || !version.at().isBefore(now.minus(command.since)))
+                && (command.removedFrom == null || !version.at().isBefore(command.removedFrom))
+                && (command.removedUntil == null || !version.at().isAfter(command.removedUntil));
     }
 
-    private void requireOneEvent() throws CommandFailure {
-        if (command.since == null && times.getCount() > 1 && times.getMax() - times.getMin() > ONE_EVENT.toMillis()) {
-            throw ExitCode.REFUSED.because("These " + times.getCount() + " files were deleted or replaced between "
-                    + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMin())) + " and "
-                    + Amounts.millis(Math.max(0, now.toEpochMilli() - times.getMax()))
+    private void requireShort(RemovalTimeline.Span span, Commit commit) throws CommandFailure {
+        if (span.first().from().plus(MAX_UNBOUNDED_SPAN).isBefore(span.last().until())) {
+            throw ExitCode.REFUSED.because("These " + span.files() + " files were deleted or replaced between "
+                    + age(span.first().from()) + " and " + age(span.last().until())
                     + " ago, and some of these changes may have been intended. Nothing was done: see 'restore --list', and say how far"
-                    + " to go back, for example with --since 30m");
+                    + " to go back with --removed-from or --since. " + howToUndo(span.last(), commit));
         }
+    }
+
+    private String age(Instant time) {
+        return Amounts.millis(Math.max(0, Duration.between(time, now).toMillis()));
+    }
+
+    private void warnOfCompaction(RemovalTimeline.Span span, Commit commit) throws CommandFailure, IOException {
+        if (!span.mayCrossCompaction()) {
+            return;
+        }
+        streams.notice("Warning: this restore may combine a merged file with its inputs, because some of the "
+                + span.files() + " files were created about when, or after, others were removed."
+                + " 'restore --list' shows each removal");
+        streams.notice(howToUndo(span.last(), commit));
+        if (!command.dryRun) {
+            commit.consent.ask("Restore all " + span.files() + " files?", streams);
+        }
+    }
+
+    /** The command names the node, because each member records its own times. */
+    private String howToUndo(RemovalTimeline.Removal last, Commit commit) {
+        List<String> words = new ArrayList<>(command.node.arguments());
+        words.addAll(commit.arguments());
+        if (command.replace) {
+            words.add("--replace");
+        }
+        if (paths.named.stream().anyMatch(path -> path.startsWith("-"))) {
+            words.add("--");
+        }
+        words.addAll(paths.named);
+        return "To undo only the last removal (" + Amounts.files(last.files())
+                + "), use this command instead: fr restore " + last.bounds() + " " + Arguments.forShell(words);
     }
 
     private void requireUnregistered() throws CommandFailure, IOException {
@@ -191,6 +232,9 @@ final class KeptRestore {
                         + ": 'restore --list' shows the versions that it keeps");
             } else if (paths.lacksSlash(path)) {
                 streams.notice(path + " was a directory: write " + path + "/ to restore its files");
+            } else if (!command.output.json && (command.removedFrom != null || command.removedUntil != null)) {
+                streams.notice("This node has nothing to restore for " + path + " within these bounds."
+                        + " Each member records its own times: take them from 'restore --list' on this node");
             } else {
                 Commit.print(ByteString.copyFromUtf8(path), PathOutcome.NOT_KEPT, command);
             }

@@ -9,6 +9,7 @@ import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.DeletedProto;
+import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
 import java.io.IOException;
@@ -44,7 +45,7 @@ public final class RestoreCommand extends ControlCommand {
             fallbackValue = "",
             paramLabel = "PREFIX",
             description =
-                    "Lists the versions that this node can restore, for paths that begin with PREFIX. With --json, replaced versions are listed only with --replace.")
+                    "Lists the versions that this node can restore, for paths that begin with PREFIX, grouped by the time of their removal. With --json, replaced versions are listed only with --replace.")
     private @Nullable String list;
 
     @Option(
@@ -66,6 +67,22 @@ public final class RestoreCommand extends ControlCommand {
             description = "Restores only the files that were deleted or replaced within this time, such as 30m.")
     @Nullable
     Duration since;
+
+    @Option(
+            names = "--removed-from",
+            paramLabel = "TIME",
+            description =
+                    "Restores only the files that were deleted or replaced at or after this time, as --list shows it on the same node.")
+    @Nullable
+    Instant removedFrom;
+
+    @Option(
+            names = "--removed-until",
+            paramLabel = "TIME",
+            description =
+                    "Restores only the files that were deleted or replaced at or before this time, such as 2026-03-01T14:05:09.120Z.")
+    @Nullable
+    Instant removedUntil;
 
     @Option(
             names = "--from",
@@ -115,9 +132,9 @@ public final class RestoreCommand extends ControlCommand {
 
     private void requireOneTask() throws CommandFailure {
         String mistake = null;
-        if (list != null && (from != null || version != null || since != null || dryRun)) {
+        if (list != null && (from != null || selectsVersions() || dryRun)) {
             mistake =
-                    "--list is for the versions that a node keeps, and takes none of --from, --from-version, --since and --dry-run."
+                    "--list is for the versions that a node keeps, and takes none of --from, --from-version, --since, --removed-from, --removed-until and --dry-run."
                             + " 'backup DIRECTORY --list' lists backups";
         } else if (from == null && (to != null || delete)) {
             mistake = "--to and --delete are for a backup: add --from DIRECTORY";
@@ -126,9 +143,11 @@ public final class RestoreCommand extends ControlCommand {
             mistake = "--to is empty: give the new name, such as 'old-sales/', or leave it out";
         } else if (from == null && paths.isEmpty() == (list == null)) {
             mistake = "Name the files to restore, or give --list alone to see what can be restored";
-        } else if (from != null && (version != null || since != null)) {
+        } else if (from != null && selectsVersions()) {
             mistake =
-                    "--from-version and --since are for the versions that a node keeps: leave out either these options or --from";
+                    "--from-version, --since, --removed-from and --removed-until are for the versions that a node keeps: leave out either these options or --from";
+        } else if (removedFrom != null && removedUntil != null && removedFrom.isAfter(removedUntil)) {
+            mistake = "--removed-from " + removedFrom + " is after --removed-until " + removedUntil + ": exchange them";
         } else if (force && !delete) {
             mistake = "--force is for --delete: leave it out. --replace replaces registered files";
         }
@@ -137,39 +156,63 @@ public final class RestoreCommand extends ControlCommand {
         }
     }
 
+    /** Returns true if an option chooses among the versions that the node keeps. */
+    boolean selectsVersions() {
+        return version != null || since != null || removedFrom != null || removedUntil != null;
+    }
+
     /** Prints a step of a dry run. {@code action} completes "would be". */
     void printPlan(FilePath path, String action) {
         report(Json.of("path", path.value()).put("would_be", action), path + " would be " + action);
     }
 
     private int list(String prefix) throws CommandFailure, IOException {
-        KeptVersions versions = new KeptVersions(this::print);
-        // Scripts pass the paths of --json to restore, which rejects a registered one without --replace.
-        var all =
-                RequestProto.newBuilder().setVersions(VersionsProto.newBuilder().setPrefix(prefix));
-        boolean isListed = (replace || !output.json) && node.runIfKnown(all, versions) != null;
-        if (!isListed) {
-            node.run(
-                    RequestProto.newBuilder()
-                            .setDeleted(DeletedProto.newBuilder().setPrefix(prefix)),
-                    versions);
+        try (RemovalTimeline removals = new RemovalTimeline()) {
+            KeptVersions versions =
+                    new KeptVersions(output.json ? this::printJson : ofPath -> addLines(ofPath, removals));
+            DoneProto listed = requestVersions(prefix, versions);
+            versions.end();
+            removals.print(listed, this::printHeading, streams::result);
         }
-        versions.end();
         streams.requireWritten();
         return ExitCode.OK.number();
     }
 
-    private void print(List<KeptVersions.Version> ofPath) {
+    private DoneProto requestVersions(String prefix, KeptVersions versions) throws CommandFailure, IOException {
+        // Scripts pass the paths of --json to restore, which rejects a registered one without --replace.
+        var all =
+                RequestProto.newBuilder().setVersions(VersionsProto.newBuilder().setPrefix(prefix));
+        DoneProto listed = replace || !output.json ? node.runIfKnown(all, versions) : null;
+        var deleted =
+                RequestProto.newBuilder().setDeleted(DeletedProto.newBuilder().setPrefix(prefix));
+        return listed != null ? listed : node.run(deleted, versions);
+    }
+
+    private void printJson(List<KeptVersions.Version> ofPath) {
+        for (KeptVersions.Version each : ofPath) {
+            streams.result(Json.of(each.entry())
+                    .put("deleted_at", each.at().toString())
+                    .put("registered", each.present() != null));
+        }
+    }
+
+    private static void addLines(List<KeptVersions.Version> ofPath, RemovalTimeline removals) throws IOException {
         for (KeptVersions.Version each : ofPath) {
             FileEntry entry = each.entry();
             boolean isReplaced = each.present() != null;
-            Json json = Json.of(entry).put("deleted_at", each.at().toString()).put("registered", isReplaced);
             String which = isReplaced || ofPath.size() > 1
                     ? "  (version " + entry.contentLsn() + (isReplaced ? ", replaced)" : ")")
                     : "";
-            report(
-                    json,
+            removals.add(
+                    each,
                     String.format("%10s  %s  %s%s", Amounts.size(entry.sizeBytes()), each.at(), entry.path(), which));
+        }
+    }
+
+    /** A heading is a notice, because scripts expect one line of results for each version. */
+    private void printHeading(RemovalTimeline.Removal removal) {
+        if (!output.quiet) {
+            streams.notice("Removal of " + Amounts.files(removal.files()) + ": " + removal.bounds());
         }
     }
 }

@@ -73,6 +73,11 @@ public final class Commit {
         return copies != null;
     }
 
+    /** The arguments with which another command makes as many copies. */
+    public List<String> arguments() {
+        return copies == null ? List.of() : List.of("--copies", copies.toString());
+    }
+
     /** Makes the change on the node of {@code command}, and prints the results. Returns the exit code. The next change begins empty. */
     public int run(ControlCommand command) throws CommandFailure, IOException {
         RequestProto request = takeRequest();

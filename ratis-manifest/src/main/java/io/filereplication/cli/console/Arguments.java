@@ -9,9 +9,13 @@ import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.OffsetDateTime;
+import java.time.format.DateTimeParseException;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import org.apache.ratis.util.TimeDuration;
 import picocli.CommandLine.TypeConversionException;
 
@@ -108,6 +112,23 @@ public final class Arguments {
             // The error below says what to write.
         }
         throw new TypeConversionException("'" + text + "' is not a duration: write 500ms, 30s, 5m, 2h or 1d");
+    }
+
+    /** Parses a time of ISO 8601. The zone is required, because a guess could select other files. */
+    public static Instant time(String text) {
+        try {
+            return OffsetDateTime.parse(text.strip().replace(' ', 'T')).toInstant();
+        } catch (DateTimeParseException e) {
+            throw new TypeConversionException("'" + text
+                    + "' is not a time with a zone: write 2026-03-01T14:05:09.120Z or 2026-03-01T15:05+01:00");
+        }
+    }
+
+    /** Joins and quotes arguments, so that a user can paste them into a shell. */
+    public static String forShell(List<String> arguments) {
+        return arguments.stream()
+                .map(word -> word.matches("[\\w./:-]+") ? word : "'" + word.replace("'", "'\\''") + "'")
+                .collect(Collectors.joining(" "));
     }
 
     /** Parses a size such as {@code 20MB} or {@code 1.5GiB}. */

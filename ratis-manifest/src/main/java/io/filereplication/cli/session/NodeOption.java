@@ -13,6 +13,7 @@ import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.PlaceProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.nio.file.Path;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -28,6 +29,11 @@ public final class NodeOption {
             description = "The node's control socket; default: node.socket in DIR/" + NodeProperties.FILE_NAME
                     + ", or else DIR/" + ControlSocket.DEFAULT_NAME + ".")
     private @Nullable String socket;
+
+    /** The arguments with which another command selects the same node. */
+    public List<String> arguments() {
+        return socket != null ? List.of("--socket", socket) : List.of("--dir", directory.path.toString());
+    }
 
     public ControlClient connect() throws CommandFailure {
         if (socket != null) {

@@ -137,7 +137,8 @@ public final class Spool<T> implements AutoCloseable {
     /** Returns a new cursor at the first item. Add no items while it is in use. */
     public Cursor<T> read() throws IOException {
         inHeap.sort(order);
-        Iterator<T> rest = inHeap.iterator();
+        // A copy, because sorting for another cursor would invalidate the iterator.
+        Iterator<T> rest = List.copyOf(inHeap).iterator();
         Cursor<T> last = () -> rest.hasNext() ? rest.next() : null;
         if (file == null) {
             return last;

@@ -48,7 +48,7 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
             prefix = commonPrefix(request.getRestoredList());
         }
         conversation.deleted(group.localFiles().streamVersions(prefix), group.manifest()::get);
-        return Conversation.DONE;
+        return Conversation.done(ExitCode.OK, Map.of("one_time_per_removal", 1L));
     }
 
     /** A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced it. */

@@ -374,6 +374,28 @@ class BackupCommandsTest {
     }
 
     @Test
+    void theCommandInTheWarningUndoesADeleteButNotTheCompactionBeforeIt() {
+        List.of("rows/1", "rows/2", "rows/other").forEach(path -> put(path, path));
+        withInput("both", "change", "--put=-=rows/merged", "--rm=rows/1", "--rm=rows/2")
+                .succeeds();
+        fr("catch-up").succeeds();
+        fr("rm", "-r", "rows/").succeeds();
+
+        Said declined = Said.run("n\n", List.of("restore", "rows/", "--dir", home.toString()), true);
+
+        fails(declined, ExitCode.REFUSED, "a merged file with its inputs", "Restore all 4 files?");
+        assertThat(paths("rows/")).isEmpty();
+
+        String suggested = declined.err().replaceFirst("(?s).*instead: fr ([^\n]*).*", "$1");
+        Said.run("", List.of(suggested.split(" ", -1)), true).succeeds();
+        assertThat(paths("rows/")).containsExactly("rows/merged", "rows/other");
+
+        fr("rm", "-r", "rows/").succeeds();
+        assertThat(fr("restore", "rows/").succeeds().err()).contains("a merged file with its inputs");
+        assertThat(paths("rows/")).as("a script is only warned").hasSize(4);
+    }
+
+    @Test
     void theDeletedFilesOfADirectoryComeBackInOneChange() {
         List.of("tree/a", "tree/d/b", "tree/replaced", "tree2/c").forEach(path -> put(path, "old"));
         put("tree/replaced", "new");
