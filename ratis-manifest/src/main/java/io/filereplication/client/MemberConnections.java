@@ -62,6 +62,7 @@ public final class MemberConnections implements AutoCloseable {
     private final Parameters parameters;
     private final TimeDuration timeout;
     private final TlsProbe tls;
+    private final ServiceAddresses services;
     private final Executor worker;
     private final Ticker time;
 
@@ -76,12 +77,20 @@ public final class MemberConnections implements AutoCloseable {
         this.parameters = parameters;
         this.timeout = RaftClientConfigKeys.Rpc.requestTimeout(properties);
         this.tls = new TlsProbe(parameters, time::nanoTime);
+        this.services = new ServiceAddresses(properties);
         this.worker = worker;
         this.time = time;
     }
 
     /** Sends the request once. Does not wait for the peer. */
     CompletableFuture<RaftClientReply> send(RaftPeer peer, RaftClientRequest request) {
+        return sendTo(services.preferred(peer), request)
+                .exceptionallyCompose(failure -> ServiceAddresses.isElsewhere(failure)
+                        ? sendTo(peer, request)
+                        : CompletableFuture.failedFuture(failure));
+    }
+
+    private CompletableFuture<RaftClientReply> sendTo(RaftPeer peer, RaftClientRequest request) {
         String address = peer.getClientAddress();
         String key = peer.getId() + "@" + (address == null || address.isEmpty() ? peer.getAddress() : address);
         Connection connection = connections.computeIfAbsent(key, absent -> new Connection(peer));

@@ -282,8 +282,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     public void start(RaftServer server) {
         Objects.requireNonNull(server, "server");
         setup.check(server);
-        // The server reports the wildcard address even if its gRPC port is bound to one host.
-        RaftPeer listening = ServerPorts.listening(server.getPeer(), server.getProperties());
+        RaftPeer listening = ServerPorts.listening(server);
         List<String> exposed = ServerPorts.exposed(listening, server.getProperties(), parameters);
         if (groups.serverStarted(server, !exposed.isEmpty())) {
             warnOf(exposed, server);

@@ -1,10 +1,11 @@
 package io.filereplication.plugin;
 
 import io.filereplication.ids.RaftIds;
+import io.filereplication.setup.ServerPorts;
 import io.filereplication.stream.AddressBook;
 import java.io.IOException;
+import java.net.InetSocketAddress;
 import java.util.List;
-import java.util.Objects;
 import java.util.UUID;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.api.GroupManagementApi;
@@ -57,13 +58,16 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
         throw failure;
     }
 
-    /** A server that listens on all interfaces is reached at the host of its Raft address. */
+    /**
+     * A server that listens on all interfaces, or at a name that is unknown here, is reached at the host of its Raft
+     * address. Blocks.
+     */
     static String reachable(String reported, RaftPeer peer) throws IOException {
         if (reported.isEmpty()) {
             throw new IOException("it runs without the plugin, or with release 0.4.0 or older");
         }
         String host = RaftIds.host(reported);
-        return host.matches("[\\[\\]0:.]*")
+        return host.matches("[\\[\\]0:.]*") || new InetSocketAddress(host, 0).isUnresolved()
                 ? RaftIds.host(peer.getAddress()) + reported.substring(host.length())
                 : reported;
     }
@@ -116,10 +120,16 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
         if (server == null || !info.getRole().hasSelf()) {
             return info;
         }
-        String named = addresses.addressOf(ProtoUtils.toRaftPeer(info.getRole().getSelf()));
-        String address = named != null ? named : server.getPeer().getDataStreamAddress();
+        RaftPeer.Builder self =
+                RaftPeer.newBuilder(ProtoUtils.toRaftPeer(info.getRole().getSelf()));
+        if (info.getRole().getSelf().equals(server.getPeer().getRaftPeerProto())) {
+            // The server is no member yet, so this address is Ratis's guess and not from the application.
+            self.setDataStreamAddress("");
+        }
+        String named = addresses.addressOf(self.build());
+        String address = named != null ? named : ServerPorts.listening(server).getDataStreamAddress();
         GroupInfoReplyProto.Builder reply = info.toBuilder();
-        reply.getRoleBuilder().getSelfBuilder().setDataStreamAddress(Objects.requireNonNullElse(address, ""));
+        reply.getRoleBuilder().getSelfBuilder().setDataStreamAddress(address);
         return reply.build();
     }
 }

@@ -6,6 +6,7 @@ import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
+import io.filereplication.client.ServiceAddresses;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
@@ -372,11 +373,10 @@ final class RatisGroup implements MemberChange.Group {
     /** Creates a client that does not retry. */
     static RaftClient connect(
             SharedParts node, RaftGroupId group, Collection<RaftPeer> servers, @Nullable RaftPeerId leader) {
-        return RaftClient.newBuilder()
+        return new ServiceAddresses(properties(node))
+                .newClient(node.parameters)
                 .setLeaderId(leader)
                 .setRaftGroup(RaftGroup.valueOf(group, servers))
-                .setProperties(properties(node))
-                .setParameters(node.parameters)
                 .setRetryPolicy(RetryPolicies.noRetry())
                 .build();
     }

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import static io.filereplication.plugin.LocalServer.division;
 
 import io.filereplication.FilePath;
+import io.filereplication.client.ServiceAddresses;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.setup.PeerAddresses;
@@ -450,7 +451,7 @@ final class SetupCheck {
     /** Checks that a service with a port of its own has a {@code published} address. Otherwise Ratis's client calls the Raft address. */
     private void checkService(String name, String key, @Nullable String published, boolean isNeeded, Findings to) {
         int port = properties.getInt(key, 0);
-        if (ServerPorts.isOwnPort(port, GrpcConfigKeys.Server.port(properties))
+        if (ServiceAddresses.isOwnPort(port, GrpcConfigKeys.Server.port(properties))
                 && (published == null || published.isEmpty())) {
             String message = key + " is " + port + ", but peer " + self + " has no such address, so no member can call"
                     + " it: call set" + name + "Address on each RaftPeer. If the group has run before, also pass these"

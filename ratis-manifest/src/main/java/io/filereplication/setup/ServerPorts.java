@@ -1,5 +1,7 @@
 package io.filereplication.setup;
 
+import static io.filereplication.client.ServiceAddresses.isOwnPort;
+
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -18,6 +20,7 @@ import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.security.TlsConf;
+import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
@@ -42,6 +45,22 @@ public final class ServerPorts {
                 .setAddress(listening(peer.getAddress(), raftHost, GrpcConfigKeys.Server.port(properties)))
                 .setDataStreamAddress(
                         listening(peer.getDataStreamAddress(), streamHost, NettyConfigKeys.DataStream.port(properties)))
+                .build();
+    }
+
+    /**
+     * Returns the addresses of a started server, with the hosts of its settings. {@code RaftServer.getPeer} has the
+     * wildcard for gRPC, and for the data stream a name from a reverse lookup, which other machines may not know.
+     */
+    public static RaftPeer listening(RaftServer server) {
+        RaftProperties properties = server.getProperties();
+        int raftPort = server.getServerRpc().getInetSocketAddress().getPort();
+        InetSocketAddress stream = server.getDataStreamServerRpc().getInetSocketAddress();
+        String streamHost = properties.getTrimmed(NettyConfigKeys.DataStream.HOST_KEY);
+        return RaftPeer.newBuilder()
+                .setId(server.getId())
+                .setAddress(listenAddress(properties.getTrimmed(GrpcConfigKeys.Server.HOST_KEY), raftPort))
+                .setDataStreamAddress(stream == null ? "" : listenAddress(streamHost, stream.getPort()))
                 .build();
     }
 
@@ -80,11 +99,6 @@ public final class ServerPorts {
             ports.add(new Port("client address", address, either(Client.tlsConf(parameters), grpc)));
         }
         return ports;
-    }
-
-    /** Returns true if Ratis opens {@code port} for its admin or client service. Otherwise that service shares the Raft port and its TLS. */
-    public static boolean isOwnPort(int port, int raftPort) {
-        return port > 0 && port != raftPort;
     }
 
     /** Returns a read-only view for clients of other members. Ratis's client would use the TLS of a service also at the Raft port. */
