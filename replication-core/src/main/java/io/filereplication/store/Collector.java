@@ -148,7 +148,7 @@ final class Collector {
     void switched(Switched effect) {
         removed(Stream.concat(effect.removed().stream(), effect.replaced().values().stream())
                 .map(entry -> kept.get(Names.of(entry)))
-                .filter(file -> file != null && file.removed() != null)
+                .filter(file -> file != null && file.isRemoved())
                 .toList());
         trash.published(effect.published());
     }
@@ -167,10 +167,9 @@ final class Collector {
         }
         long round = host.round().getAsLong();
         Kept file = losses.review(known);
-        boolean isGone =
-                file.path() != null && file.removed() == null && file.isFree(round) && remove(file, round, null);
+        boolean isGone = file.path() != null && !file.isRemoved() && file.isFree(round) && remove(file, round, null);
         if (!isGone && file.hasFile() && !isSpared(file) && !isNeeded(file, name -> true)) {
-            planFor(List.of(file), file.claims().round());
+            planFor(List.of(file), file.promisedUntil());
         }
     }
 
@@ -181,16 +180,12 @@ final class Collector {
 
     // Kinds of files.
 
-    private static boolean isLost(Kept file) {
-        return file.removed() != null && file.removed().isLost();
-    }
-
     boolean isForTrash(Kept file) {
-        return isLost(file) && trash.takes(deleted(file));
+        return file.isLost() && trash.takes(deleted(file));
     }
 
     private static boolean isSpared(Kept file) {
-        return file.isForeign() || (file.claims().isExpected() && file.removed() == null);
+        return file.isForeign() || (file.expectsPut() && !file.isRemoved());
     }
 
     /** Returns true if the path of the file has its content, too. */
@@ -210,7 +205,7 @@ final class Collector {
         }
         FileEntry entry = file.entryIn(host.manifest());
         return (entry != null && isMissing(entry))
-                || (file.removed() != null && journal.lists(file.removed().entry()))
+                || (file.removal() != null && journal.lists(file.removal().entry()))
                 || host.wanted().awaited(path).stream()
                         .anyMatch(awaited -> isMissing(awaited) && file.hasContentOf(awaited));
     }
@@ -283,17 +278,15 @@ final class Collector {
             trash.expire();
             removeAll(unneeded.stream().filter(file -> file.isFree(round)).toList(), round);
             trash.trim();
-            List<Kept> waiting = unneeded.stream()
-                    .filter(file -> file.claims().round() >= round)
-                    .toList();
+            List<Kept> waiting =
+                    unneeded.stream().filter(file -> file.isPromisedIn(round)).toList();
             planFor(waiting, round);
-            if (unneeded.stream()
-                    .anyMatch(file -> file.claims().uses() > 0 && (file.removed() != null || isSecondName(file)))) {
+            if (unneeded.stream().anyMatch(file -> file.isInUse() && (file.isRemoved() || isSecondName(file)))) {
                 plan(LATE_ROUND, Kept.NEVER);
             }
             trash.untilExpiry().ifPresent(pause -> plan(pause, Kept.NEVER));
             return waiting.stream()
-                    .filter(file -> file.claims().uses() == 0 && !(file.isLinked() && isSecondName(file)))
+                    .filter(file -> !file.isInUse() && !(file.isLinked() && isSecondName(file)))
                     .toList();
         } finally {
             collecting.unlock();
@@ -313,8 +306,8 @@ final class Collector {
     /** Stops sparing these kept files, and deletes the idle partial files that no registered file needs. */
     private void abandonPuts(Predicate<Kept> isMeant) throws StorageException {
         kept.all()
-                .filter(file -> file.claims().isExpected() && isMeant.test(file))
-                .forEach(file -> kept.claim(file.name(), claims -> claims.expected(false)));
+                .filter(file -> file.expectsPut() && isMeant.test(file))
+                .forEach(file -> kept.update(file.name(), Kept::abandoned));
         List<String> idle = idlePartials();
         Set<String> missing = idle.isEmpty() ? Set.of() : missing();
         for (String partial : idle) {
@@ -354,14 +347,14 @@ final class Collector {
     }
 
     private static DeletedFile deleted(Kept lost) {
-        return Objects.requireNonNull(lost.removed()).file();
+        return Objects.requireNonNull(lost.removal()).file();
     }
 
     private void moveToTrash(List<Kept> lost, long round) throws StorageException {
         Map<DeletedFile, Kept> files = lost.stream().collect(Collectors.toMap(Collector::deleted, file -> file));
         LongStream intact = lost.stream()
-                .filter(file -> file.stamp() != null && ContentIndex.covers(file.sizeBytes()))
-                .mapToLong(file -> Trash.fingerprint(file.name(), file.seen()));
+                .filter(file -> file.isReadable() && ContentIndex.covers(file.sizeBytes()))
+                .mapToLong(file -> Trash.fingerprint(file.name(), file.lastSeen()));
         try {
             trash.add(
                     files.keySet(),
@@ -382,7 +375,7 @@ final class Collector {
         boolean hasGarbage = false;
         for (Kept file : unneeded()) {
             if (!isForTrash(file) && disk.isLastName(file.place())) {
-                hasGarbage |= remove(file, round, null) || file.claims().round() >= round;
+                hasGarbage |= remove(file, round, null) || file.isPromisedIn(round);
             }
         }
         if (hasGarbage) {
@@ -406,8 +399,8 @@ final class Collector {
      */
     private boolean remove(Kept file, long round, @Nullable String place) {
         Predicate<Kept> may = now -> now.isFree(round)
-                && Objects.equals(now.removed(), file.removed())
-                && (now.claims().entry() == null || now.entryIn(host.manifest()) != null)
+                && now.hasSameRemovalAs(file)
+                && (now.registration() == null || now.entryIn(host.manifest()) != null)
                 && (now.path() == null || !isNeeded(now, name -> true));
         try {
             if (!kept.removeIf(file.name(), may, place)) {
@@ -417,8 +410,8 @@ final class Collector {
             log.failure(LOG, "cannot remove {}; will retry", file.place(), e);
             return false;
         }
-        journal.neverWrite(file.removed());
-        if (place == null && isLost(file)) {
+        journal.neverWrite(file.removal());
+        if (place == null && file.isLost()) {
             trash.leftEarly(deleted(file));
         }
         if (place == null && ContentIndex.covers(file.sizeBytes())) {
@@ -459,7 +452,7 @@ final class Collector {
             if (isAllowed()) {
                 abandonPuts(mayBeMeant);
                 unlisted = unneeded().stream()
-                        .filter(file -> mayBeMeant.test(file) && file.removed() == null && !isSecondName(file))
+                        .filter(file -> mayBeMeant.test(file) && !file.isRemoved() && !isSecondName(file))
                         .toList();
             }
             waiting = losses.all()
@@ -478,7 +471,7 @@ final class Collector {
                                 .map(kept::get)
                                 .filter(now -> now != null
                                         && !isSpared(now)
-                                        && now.claims().uses() == 0
+                                        && !now.isInUse()
                                         && !isSecondName(now)
                                         && !isNeeded(now, name -> false))
                                 .count();
@@ -503,10 +496,10 @@ final class Collector {
     private void planFor(List<Kept> files, long round) {
         Duration pause = LATE_ROUND;
         for (Kept file : files) {
-            boolean isSecondName = file.removed() == null && isSecondName(file);
+            boolean isSecondName = !file.isRemoved() && isSecondName(file);
             secondNames.addAndGet(isSecondName ? 1 : 0);
-            removedFiles.addAndGet(file.removed() != null ? 1 : 0);
-            lostBytes.addAndGet(isLost(file) ? TrashLimits.countedBytes(file.sizeBytes()) : 0);
+            removedFiles.addAndGet(file.isRemoved() ? 1 : 0);
+            lostBytes.addAndGet(file.isLost() ? TrashLimits.countedBytes(file.sizeBytes()) : 0);
             pause = isSecondName || isForTrash(file) ? pause : ROUND;
         }
         boolean isUrgent = secondNames.get() >= MAX_SECOND_NAMES

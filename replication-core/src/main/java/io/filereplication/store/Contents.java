@@ -409,7 +409,7 @@ final class Contents {
     /** A verified kept copy is used instead of the file that was {@code hashed} at the path. So hash it again, because it may have decayed. */
     void checkOlderCopy(FilePath path, Sha256 content, FileStamp hashed) {
         Kept older = kept.get(Names.of(path, content));
-        if (older != null && older.trust() == Trust.VERIFIED && older.inode() != hashed.inode()) {
+        if (older != null && older.isVerified() && older.inode() != hashed.inode()) {
             try {
                 var unused = hash(older, path, content, Trust.VERIFIED, NO_PROGRESS);
             } catch (StorageException e) {
@@ -453,7 +453,8 @@ final class Contents {
             return kept.dropDamaged(file) ? null : hash(file, path, sha256, trust, progress);
         }
         parts.saveDigests(found.digests());
-        kept.verified(file, index, path, found.stamp(), trust);
+        FileStamp stamp = found.stamp();
+        kept.update(file.name(), now -> now.hashed(file, index, path, stamp, trust));
         return found.digests();
     }
 

@@ -146,8 +146,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     /** Returns false if garbage stays, because its round has not ended. */
     private boolean deleteGarbage(long bytes) throws StorageException {
         List<Kept> waiting = collect();
-        long round =
-                waiting.stream().mapToLong(file -> file.claims().round()).max().orElse(Kept.NEVER);
+        long round = waiting.stream().mapToLong(Kept::promisedUntil).max().orElse(Kept.NEVER);
         boolean hasGarbage = !waiting.stream().allMatch(collector::isForTrash);
         long missing = reservations.missing(bytes);
         if (!waiting.isEmpty() && (bytes == 0 || missing > 0) && (hasGarbage || !trash.canFree(Math.max(1, missing)))) {

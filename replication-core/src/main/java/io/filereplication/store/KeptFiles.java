@@ -112,8 +112,7 @@ final class KeptFiles {
             return after.isVacant() ? null : after;
         });
         Kept after = states[1];
-        boolean hasNewProof = after.isPublishable() && !after.proof().equals(states[0].proof());
-        if ((hasNewProof || after.isPublishable() != states[0].isPublishable()) && after.path() != null) {
+        if (after.hasPublishabilityChangedSince(states[0]) && after.path() != null) {
             told.accept(after.path());
         }
         return after;
@@ -123,26 +122,19 @@ final class KeptFiles {
         return file.hasFile() && ContentIndex.covers(file.sizeBytes()) && !file.isForeign();
     }
 
-    Kept claim(String name, UnaryOperator<Kept.Claims> change) {
-        return update(name, file -> file.with(change.apply(file.claims())));
-    }
-
     /** Loads the files that earlier processes kept. They may have been promised in any round. */
     void load() throws StorageException {
         for (String name : disk.list(Names.KEPT)) {
             Seen seen = disk.stat(Names.inKept(name));
             if (seen != null && seen.isFile() && Names.isOwn(Names.KEPT, name)) {
-                update(
-                        name,
-                        file -> file.withFile(null, seen.stamp(), Trust.DOUBTED, true)
-                                .with(file.claims().inRound(Long.MAX_VALUE)));
+                update(name, file -> file.foundAtStart(seen.stamp()));
             }
         }
     }
 
     /** Called when the writer session of this process is open. No earlier process can have promised a file in a later round. */
     void opened() {
-        records.keySet().forEach(name -> claim(name, claims -> claims.inRound(round())));
+        records.keySet().forEach(name -> update(name, file -> file.possiblyPromised(round())));
     }
 
     /** All records, also those of names without a file. A live view. */
@@ -170,14 +162,6 @@ final class KeptFiles {
         return file != null && file.hasFile() ? file : null;
     }
 
-    /** Returns true if the file was verified for the put of {@code entry}, or after its commit. Each put of this node verifies its own copy. */
-    boolean isVerifiedFor(Kept file, FileEntry entry, Trust least) {
-        return file.trust().compareTo(least) >= 0
-                && (file.proof().isOf(entry)
-                        || file.proof().index() >= entry.contentLsn().index()
-                        || entry.originNodeId().equals(host.self()));
-    }
-
     /** Returns the files above 1 MiB whose name says that they have this content. */
     Stream<Kept> withContent(Sha256 sha256) {
         String hex = sha256.hex();
@@ -198,8 +182,7 @@ final class KeptFiles {
         String name = Names.of(file.entry());
         boolean isKept = file.isStill(disk.stat(Names.inKept(name))) || takeFromPartial(name, file);
         if (isKept) {
-            Trust trust = file.isDoubted() ? Trust.DOUBTED : Trust.VERIFIED;
-            update(name, known -> known.withFile(file.path(), file.stamp(), trust, true));
+            update(name, known -> known.recovered(file));
         }
         return isKept;
     }
@@ -230,7 +213,7 @@ final class KeptFiles {
                 return moveIn(Names.inPartial(partialName), name, path, stamp, Trust.VERIFIED, false);
             }
             disk.delete(Names.inPartial(partialName));
-            return claim(name, claims -> claims.plusUses(1));
+            return update(name, Kept::used);
         });
     }
 
@@ -248,8 +231,8 @@ final class KeptFiles {
     @Nullable
     Kept share(String from, String name, FileStamp stamp, FilePath path, Sharing sharing) throws StorageException {
         Optional<Kept> result = locked(name, file -> {
-            if (file != null && file.seen().equals(stamp) && isTrusted(file)) {
-                return Optional.of(claim(name, claims -> claims.plusUses(1)));
+            if (file != null && file.isFile(stamp) && isTrusted(file)) {
+                return Optional.of(update(name, Kept::used));
             }
             Seen there = disk.stat(Names.inKept(name));
             if (there != null && !there.stamp().equals(stamp)) {
@@ -258,8 +241,8 @@ final class KeptFiles {
             linkIn(from, name, stamp);
             return Optional.of(update(
                     name,
-                    known -> used(
-                            known.withFile(path, stamp, Trust.VERIFIED, true).with(sharing))));
+                    known -> known.linkedToEqualFile(path, stamp, sharing, appliedIndex())
+                            .used()));
         });
         return result.orElse(null);
     }
@@ -272,15 +255,18 @@ final class KeptFiles {
      */
     Kept link(String from, String name, FileStamp stamp, @Nullable FilePath path, Trust trust) throws StorageException {
         return locked(name, file -> {
-            if (file == null || (trust != Trust.DOUBTED && (file.seen().equals(stamp) || !isTrusted(file)))) {
+            if (file == null || (trust != Trust.DOUBTED && (file.isFile(stamp) || !isTrusted(file)))) {
                 linkIn(from, name, stamp);
-                update(name, known -> dated(known.withFile(path, stamp, trust, true)));
+                update(name, known -> known.arrived(path, stamp, trust, true, appliedIndex()));
             } else if (file.inode() == stamp.inode()) {
-                update(name, known -> known.with(trust));
+                update(name, known -> known.arrivedAgain(trust));
             }
             // A file that was registered until now may have been promised, at the latest in the current round.
-            return claim(
-                    name, claims -> claims.plusUses(1).inRound(trust == Trust.VERIFIED ? claims.round() : round()));
+            return update(
+                    name,
+                    known -> trust == Trust.VERIFIED
+                            ? known.used()
+                            : known.used().possiblyPromised(round()));
         });
     }
 
@@ -293,7 +279,7 @@ final class KeptFiles {
             } else {
                 moveIn(from, name, path, stamp, trust, true);
             }
-            return claim(name, claims -> claims.plusUses(isSpare ? 1 : 0).inRound(round()));
+            return update(name, known -> (isSpare ? known.used() : known).possiblyPromised(round()));
         });
     }
 
@@ -307,7 +293,7 @@ final class KeptFiles {
     Kept adopt(String from, String name, FilePath path, boolean byRename) throws StorageException {
         Optional<Kept> result = locked(name, file -> {
             if (file != null) {
-                return Optional.of(claim(name, claims -> claims.plusUses(1)));
+                return Optional.of(update(name, Kept::used));
             }
             Seen seen = disk.stat(from);
             if (seen == null) {
@@ -317,17 +303,16 @@ final class KeptFiles {
                 return Optional.of(moveIn(from, name, path, seen.stamp(), Trust.DOUBTED, true));
             }
             linkIn(from, name, seen.stamp());
-            return Optional.of(update(name, known -> used(known.withFile(path, seen.stamp(), Trust.DOUBTED, true))));
+            return Optional.of(update(
+                    name,
+                    known -> known.arrived(path, seen.stamp(), Trust.DOUBTED, true, appliedIndex())
+                            .used()));
         });
         return result.orElse(null);
     }
 
-    private Kept used(Kept added) {
-        return dated(added).with(added.claims().plusUses(1));
-    }
-
-    private Kept dated(Kept file) {
-        return file.verifiedAt(host.manifest().appliedIndex());
+    private long appliedIndex() {
+        return host.manifest().appliedIndex();
     }
 
     /** Requires the lock. */
@@ -337,7 +322,10 @@ final class KeptFiles {
         syncLinks(Stream.ofNullable(get(name)));
         rename(from, Names.inKept(name), stamp);
         changes.incrementAndGet();
-        return update(name, file -> used(file.withFile(path, stamp, trust, isLinked)));
+        return update(
+                name,
+                file -> file.arrived(path, stamp, trust, isLinked, appliedIndex())
+                        .used());
     }
 
     /** Requires the lock. */
@@ -396,11 +384,11 @@ final class KeptFiles {
 
     /** Stats the file, because operators may delete kept files to free space. */
     private boolean isIntact(@Nullable Kept file) throws StorageException {
-        return file != null && file.stamp() != null && has(file.place(), file.seen());
+        return file != null && file.isReadable() && has(file.place(), file.lastSeen());
     }
 
     private boolean isTrusted(@Nullable Kept file) throws StorageException {
-        return file != null && file.trust() == Trust.VERIFIED && isIntact(file);
+        return file != null && file.isVerified() && isIntact(file);
     }
 
     /** Ignores an error if the new name has {@code stamp}, because a rename may take effect despite an error. */
@@ -447,7 +435,7 @@ final class KeptFiles {
 
     /** Makes the paths durable that these files have got through a link. A rename needs no such step, because it is never half undone. */
     void syncLinks(Stream<Kept> files) throws StorageException {
-        Map<String, List<Kept>> directories = files.filter(file -> file.claims().unsyncedLink() != 0)
+        Map<String, List<Kept>> directories = files.filter(Kept::hasUnsyncedLink)
                 .collect(Collectors.groupingBy(file ->
                         Names.directoryOf(Objects.requireNonNull(file.path()).value())));
         StorageException failure = null;
@@ -458,9 +446,7 @@ final class KeptFiles {
                     disk.sync(directory.getKey());
                 }
                 for (Kept file : directory.getValue()) {
-                    claim(
-                            file.name(),
-                            now -> now.unsyncedLink() == file.claims().unsyncedLink() ? now.withUnsyncedLink(0) : now);
+                    update(file.name(), now -> now.linkSynced(file));
                 }
             } catch (StorageException e) {
                 failure = e;
@@ -476,14 +462,14 @@ final class KeptFiles {
     /** Returns the file and marks it as in use until {@link #release}. Returns null if there is none. The file may have to be hashed first. */
     @Nullable
     Kept use(String name) {
-        return locked(name, file -> Optional.ofNullable(file).map(known -> claim(name, claims -> claims.plusUses(1))))
+        return locked(name, file -> Optional.ofNullable(file).map(known -> update(name, Kept::used)))
                 .orElse(null);
     }
 
     /** Takes no lock, because a race can only delay a deletion. Ignores null. */
     void release(@Nullable Kept file) {
         if (file != null) {
-            claim(file.name(), claims -> claims.plusUses(-1));
+            update(file.name(), Kept::released);
         }
     }
 
@@ -494,35 +480,20 @@ final class KeptFiles {
      */
     long promise(FileEntry put) throws StorageException {
         String name = Names.of(put);
-        UnaryOperator<Kept> promised = file -> file.promisedTo(put, round());
-        return locked(
-                name, file -> isTrusted(file) ? update(name, promised).claims().round() : Kept.NEVER);
+        UnaryOperator<Kept> promised = file -> file.promised(put, round());
+        return locked(name, file -> isTrusted(file) ? update(name, promised).promisedUntil() : Kept.NEVER);
     }
 
     /** Returns the stamp if the disk has the file unchanged. Otherwise marks the file as doubtful. */
     @Nullable
     FileStamp stat(String name) throws StorageException {
-        return locked(
-                        name,
-                        file -> file != null && isIntact(file) ? file : update(name, now -> now.with(Trust.DOUBTED)))
+        return locked(name, file -> file != null && isIntact(file) ? file : update(name, Kept::doubted))
                 .stamp();
-    }
-
-    /** Records the result of a hash, unless an intact copy has replaced the file. {@code before} and the applied {@code index} are from before the file was opened. */
-    void verified(Kept before, long index, FilePath path, FileStamp stamp, Trust trust) {
-        update(before.name(), file -> {
-            Trust known = file.trust() == Trust.VERIFIED ? Trust.VERIFIED : trust;
-            return !file.hasFile() || !file.seen().equals(before.seen())
-                    ? file
-                    : file.withFile(path, stamp, known, file.isLinked())
-                            .verifiedAt(index)
-                            .with(file.sharing() == Sharing.UNDECIDED ? Sharing.HASHED : file.sharing());
-        });
     }
 
     /** Marks the file as doubtful. It must be hashed before it is used again. */
     void doubt(String name) {
-        update(name, file -> file.with(Trust.DOUBTED));
+        update(name, Kept::doubted);
     }
 
     /** Marks each file above 1 MiB as doubtful that has this content and this inode. */
@@ -532,7 +503,7 @@ final class KeptFiles {
 
     /** Like {@link #doubt(Sha256, long)}, and includes the second name of a smaller published file. */
     void doubt(FileEntry entry, long inode) {
-        update(Names.of(entry), file -> file.inode() == inode ? file.with(Trust.DOUBTED) : file);
+        update(Names.of(entry), file -> file.inode() == inode ? file.doubted() : file);
         doubt(entry.sha256(), inode);
     }
 
@@ -542,7 +513,7 @@ final class KeptFiles {
     record Spare(String name, FileStamp stamp) {}
 
     private boolean isClaimed(@Nullable Kept file) {
-        return file != null && (file.claims().uses() > 1 || file.claims().round() >= round());
+        return file != null && (file.hasOtherUser() || file.isPromisedIn(round()));
     }
 
     /** Returns true if {@link #publish} needs a {@link Spare}. */
@@ -575,7 +546,7 @@ final class KeptFiles {
         String name = Names.of(file.entry());
         String from = Names.inKept(name);
         locked(name, known -> {
-            if (known != null && !known.seen().equals(file.stamp())) {
+            if (known != null && !known.isFile(file.stamp())) {
                 // A damaged file is dropped without the lock of the switch. Its successor may be another path's file.
                 throw new StorageException("The kept bytes of " + file.path() + " were replaced during the switch");
             }
@@ -586,16 +557,12 @@ final class KeptFiles {
                 rename(from, file.path().value(), file.stamp());
             } catch (StorageException e) {
                 if (disk.stat(from) == null) {
-                    update(name, Kept::withoutFile); // an operator has deleted the file, so it must be fetched again
+                    update(name, Kept::vanished); // an operator has deleted the file, so it must be fetched again
                 }
                 throw e;
             }
-            boolean hasSpare = spare != null && moveSpare(spare, from);
-            published(
-                    name,
-                    now -> spare != null && hasSpare
-                            ? now.withFile(now.path(), spare.stamp(), Trust.STALE, false)
-                            : now.withoutFile());
+            FileStamp left = spare != null && moveSpare(spare, from) ? spare.stamp() : null;
+            updateSilently(name, now -> now.publishedByRename(left));
             return true;
         });
     }
@@ -604,10 +571,7 @@ final class KeptFiles {
     private boolean linkOut(String name, PublishedFile file, boolean replaces) throws StorageException {
         String target = file.path().value();
         // First, because a link may take effect despite an error.
-        update(
-                name,
-                known -> known.withFile(file.path(), known.seen(), known.trust(), true)
-                        .with(known.sharing()));
+        update(name, known -> known.linkBegun(file.path()));
         try {
             if (replaces) {
                 linkOver(Names.inKept(name), target, file.stamp());
@@ -623,9 +587,9 @@ final class KeptFiles {
                 throw e;
             }
         } finally {
-            claim(name, claims -> claims.withUnsyncedLink(lastLink.incrementAndGet()));
+            update(name, known -> known.linkAttempted(lastLink.incrementAndGet()));
         }
-        published(name, Kept::stale);
+        published(name);
         return true;
     }
 
@@ -642,13 +606,14 @@ final class KeptFiles {
         }
     }
 
-    /** Records that the path has the content of this name. The publisher reports that to the puller, so the watcher is not called. */
-    void published(String name, UnaryOperator<Kept> change) {
-        update(
-                name,
-                file -> change.apply(file.with(Sharing.NONE)
-                        .with(file.claims().expected(false).registered(null))),
-                path -> {});
+    /** Records that the path has the content of this name, which keeps its file. */
+    void published(String name) {
+        updateSilently(name, Kept::published);
+    }
+
+    /** The publisher reports its files to the puller, so the watcher is not called. */
+    private void updateSilently(String name, UnaryOperator<Kept> event) {
+        update(name, event, path -> {});
     }
 
     // Removing files.
@@ -660,12 +625,12 @@ final class KeptFiles {
      */
     boolean dropDamaged(Kept before) throws StorageException {
         return locked(before.name(), file -> {
-            if (file != null && !file.seen().equals(before.seen())) {
+            if (file != null && !file.isFile(before.lastSeen())) {
                 return false;
             }
             doubt(before.name());
             disk.delete(before.place());
-            update(before.name(), Kept::withoutFile);
+            update(before.name(), Kept::vanished);
             return true;
         });
     }
@@ -693,13 +658,7 @@ final class KeptFiles {
             } else {
                 disk.rename(file.place(), trash);
             }
-            update(
-                    name,
-                    now -> now.with(
-                                    Objects.equals(now.removed(), file.removed())
-                                            ? now.claims().withRemoved(null)
-                                            : now.claims())
-                            .withoutFile());
+            update(name, now -> now.collected(file));
             return true;
         });
     }

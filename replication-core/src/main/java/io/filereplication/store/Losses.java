@@ -54,19 +54,13 @@ final class Losses {
     /** Takes over the decisions of earlier processes. Call this when the kept files are loaded. */
     void load() {
         for (Removed file :
-                journal.takeRemoved(() -> kept.all().map(Kept::removed).filter(Objects::nonNull))) {
-            kept.update(file.name(), known -> known.hasFile() ? decided(known, file) : known);
+                journal.takeRemoved(() -> kept.all().map(Kept::removal).filter(Objects::nonNull))) {
+            kept.update(file.name(), known -> known.hasFile() ? known.removed(file) : known);
         }
     }
 
     void opened() {
         isReplaying = false;
-    }
-
-    private static Kept decided(Kept file, Removed removed) {
-        return file.with(removed.entry().path())
-                .afterPut(removed.entry())
-                .with(file.claims().registered(null).withRemoved(removed));
     }
 
     private Removed removed(FileEntry entry, boolean isLost) {
@@ -92,11 +86,11 @@ final class Losses {
             boolean isPublished = isAtPath(entry);
             boolean isNoted = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.isLost()));
             if (isJournaled && !isPublished) {
-                kept.claim(removed.name(), claims -> claims.registered(null));
+                kept.update(removed.name(), Kept::removalReplayed);
                 continue;
             }
-            Kept file = kept.update(
-                    removed.name(), known -> isNoted || !known.isVacant() ? decided(known, removed) : known);
+            Kept file =
+                    kept.update(removed.name(), known -> isNoted || !known.isVacant() ? known.removed(removed) : known);
             if (file.hasFile() && !journal.has(entry)) {
                 journal.writeLater(removed);
                 unpublished.add(file);
@@ -114,24 +108,15 @@ final class Losses {
     /** Notes the entry of a kept file, so that it is not taken for the garbage of a failed put if a snapshot skips its end. */
     void registered(FileEntry entry) {
         Kept known = kept.get(Names.of(entry));
-        if (known != null && !entry.equals(known.claims().entry()) && !journal.lists(entry)) {
-            kept.update(
-                    Names.of(entry),
-                    file -> !file.hasFile()
-                                    || (file.removed() != null && file.removed().covers(entry))
-                            ? file
-                            : file.with(entry.path()).with(file.claims().registered(entry)));
+        if (known != null && !entry.equals(known.registration()) && !journal.lists(entry)) {
+            kept.update(Names.of(entry), file -> file.registered(entry));
         }
     }
 
     /** See {@link LocalFiles#compared}. */
     void compared(List<FileEntry> old, List<FileEntry> arrived) {
         for (FileEntry moved : old.stream().filter(Moves.among(old, arrived)).toList()) {
-            kept.update(
-                    Names.of(moved),
-                    file -> file.removed() != null && file.removed().covers(moved)
-                            ? file
-                            : decided(file, removed(moved, false)));
+            kept.update(Names.of(moved), file -> file.hasRemovalOf(moved) ? file : file.removed(removed(moved, false)));
         }
     }
 
@@ -142,13 +127,13 @@ final class Losses {
             long atMillis = implied.file().at().toEpochMilli();
             boolean isOvertaken = overtaken.remove(entry.path());
             Kept file = kept.update(Names.of(entry), known -> {
-                Removed logged = known.removed();
+                Removed logged = known.removal();
                 Removed removed = logged != null && logged.covers(entry)
                         ? (isOvertaken ? logged : removed(logged.entry(), logged.isLost(), atMillis))
                         : removed(entry, true, atMillis);
-                return known.with(entry.path()).with(known.claims().withRemoved(removed));
+                return known.pathTaken(removed);
             });
-            Removed removed = Objects.requireNonNull(file.removed());
+            Removed removed = Objects.requireNonNull(file.removal());
             if (isOvertaken
                     || removed.isLost() != implied.isLost()
                     || !removed.entry().equals(entry)) {
@@ -159,30 +144,27 @@ final class Losses {
 
     void reviewUnpublished() {
         kept.all()
-                .filter(file -> file.claims().entry() != null
-                        && !journal.lists(file.claims().entry()))
+                .filter(file -> file.registration() != null && !journal.lists(file.registration()))
                 .forEach(this::review);
     }
 
     /** Compares a record with the manifest, which may have changed without an announcement. Returns the current record. */
     Kept review(Kept file) {
         FileEntry same = file.entryIn(manifest);
-        FileEntry entry = file.claims().entry();
-        Removed removed = file.removed();
+        FileEntry entry = file.registration();
+        Removed removed = file.removal();
         if (entry != null && same == null) {
             Removed skipped = removed(entry, true);
             Kept now = kept.update(
-                    file.name(), known -> entry.equals(known.claims().entry()) ? decided(known, skipped) : known);
-            if (skipped.equals(now.removed())) {
+                    file.name(), known -> entry.equals(known.registration()) ? known.removed(skipped) : known);
+            if (skipped.equals(now.removal())) {
                 journal.writeLater(skipped);
             }
             return now;
         }
         boolean isBack = same != null && journal.has(same);
         if (removed != null && (isBack || !hasOrGetsFile(file, removed.entry()))) {
-            return kept.update(
-                    file.name(),
-                    known -> known.equals(file) ? file.with(file.claims().withRemoved(null)) : known);
+            return kept.update(file.name(), known -> known.equals(file) ? file.removalOutdated() : known);
         }
         if (same != null && entry == null) {
             registered(same);
@@ -210,17 +192,17 @@ final class Losses {
 
     /** The kept files that have lost their path, or never had it, with or without a user's loss. */
     Stream<Removed> all() {
-        return kept.all().map(Kept::removed).filter(file -> file != null && !journal.lists(file.entry()));
+        return kept.all().map(Kept::removal).filter(file -> file != null && !journal.lists(file.entry()));
     }
 
     /** Keeps the lost files of these paths out of the trash, also those that are still published or awaited. Returns the former decisions. */
     List<Removed> discard(Predicate<FilePath> isMeant) {
         List<Removed> meant = kept.records()
-                .map(Kept::removed)
+                .map(Kept::removal)
                 .filter(file -> file != null && isMeant.test(file.entry().path()))
                 .toList();
         for (Removed file : meant) {
-            kept.claim(file.name(), now -> file.isSameAs(now.removed()) ? now.withRemoved(file.discarded()) : now);
+            kept.update(file.name(), now -> now.discarded(file));
             journal.writeLater(file.discarded());
         }
         return meant;
@@ -229,7 +211,7 @@ final class Losses {
     /** Returns true until the bytes of a discarded file are gone for good. Before that, a restart could take them for lost again. */
     boolean remains(Removed file) {
         Kept now = kept.recordOf(file.name());
-        return now != null && file.isSameAs(now.removed()) && hasOrGetsFile(now, file.entry());
+        return now != null && file.isSameAs(now.removal()) && hasOrGetsFile(now, file.entry());
     }
 
     private Stream<DeletedFile> waiting() {
@@ -245,7 +227,7 @@ final class Losses {
 
     boolean isWaiting(FileEntry entry) {
         Kept file = kept.get(Names.of(entry));
-        return file != null && file.removed() != null && file.removed().isLost() && !journal.lists(entry);
+        return file != null && file.isLost() && !journal.lists(entry);
     }
 
     TrashStatus status() {

@@ -251,7 +251,7 @@ final class Publisher {
                             path, file.entry.sha256(), inode, other -> !losing.contains(other.path()));
             // An operator may register files in place that are hard links to each other.
             if (isShared && !reuse.isAt(path, inode)) {
-                kept.update(file.name, now -> now.with(Kept.Sharing.REJECTED));
+                kept.update(file.name, Kept::foundShared);
                 file.outcome = Outcome.of(Result.POSTPONED);
             }
         }

@@ -621,7 +621,7 @@ final class Puts {
             PrefixDigests found = file == null ? null : contents.digestsOf(file, entry.path(), entry.sha256());
             // The promise also protects the bytes if this process ends.
             content = kept.promise(entry) == Kept.NEVER ? null : found;
-            kept.update(Names.of(entry), promised -> promised.afterPut(entry));
+            kept.update(Names.of(entry), promised -> promised.putEnded(entry));
         } finally {
             if (content == null) {
                 puts.decrementAndGet();

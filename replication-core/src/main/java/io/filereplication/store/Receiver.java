@@ -140,9 +140,9 @@ final class Receiver {
         KeptCopy copy = null;
         try {
             // The link of a move is as good as the published file, which the scrub reads.
-            boolean isLink =
-                    found.trust() == Kept.Trust.VERIFIED && parts.journal().hasInode(entry.sha256(), found.inode());
-            PrefixDigests content = isLink || kept.isVerifiedFor(found, entry, Kept.Trust.VERIFIED)
+            boolean isLink = found.isVerified() && parts.journal().hasInode(entry.sha256(), found.inode());
+            PrefixDigests content = isLink
+                            || found.isVerifiedFor(entry, parts.host().self())
                     ? contents.digestsOf(found, entry.path(), entry.sha256())
                     : contents.hash(found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, Contents.NO_PROGRESS);
             if (content != null && reuse.separate(entry, found)) {
@@ -216,9 +216,7 @@ final class Receiver {
                 } else {
                     add((PartialFiles.Open) file);
                 }
-                // The manifest announces an entry before its applied index reaches it.
-                long index = file.entry().contentLsn().index();
-                kept.update(Names.of(file.entry()), now -> now.verifiedAt(index));
+                kept.update(Names.of(file.entry()), now -> now.pulled(file.entry()));
             } catch (StorageException e) {
                 failure = Optional.of(e);
             }
@@ -260,7 +258,7 @@ final class Receiver {
 
         void requireTrusted() throws StorageException {
             Kept now = kept.get(file.name());
-            if (now == null || now.stamp() == null) {
+            if (now == null || !now.isReadable()) {
                 throw new StorageException(
                         "The kept copy of " + entry.version() + " may be corrupt and will be hashed again");
             }

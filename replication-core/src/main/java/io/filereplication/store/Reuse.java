@@ -124,7 +124,7 @@ final class Reuse {
         if (path == null) {
             journal.withContent(part.sha256()).limit(MAX_SOURCES).forEach(published::add);
             kept.withContent(part.sha256())
-                    .filter(file -> file.stamp() != null && counts.test(file))
+                    .filter(file -> file.isReadable() && counts.test(file))
                     .limit(MAX_SOURCES)
                     .forEach(unpublished::add);
         } else {
@@ -193,7 +193,7 @@ final class Reuse {
     /** Nothing reads other kept files, so they may have been damaged long ago. */
     boolean isRegistered(Kept file) {
         FileEntry registered = file.entryIn(parts.manifest());
-        return registered != null && kept.isVerifiedFor(file, registered, Trust.VERIFIED);
+        return registered != null && file.isVerifiedFor(registered, parts.host().self());
     }
 
     private @Nullable Kept link(Part content, FilePath path, Sharing sharing, Predicate<Kept> counts)
@@ -265,7 +265,7 @@ final class Reuse {
                 } else if (e.kind() == StorageException.Kind.NO_LINKS) {
                     found = kept.adopt(place.onDisk(), place.name(), entry.path(), true);
                     Removed lost = new Removed(restored, true);
-                    kept.claim(place.name(), claims -> claims.withRemoved(lost));
+                    kept.update(place.name(), now -> now.takenFromTrash(lost));
                     journal.writeLater(lost);
                     parts.trash().renamed(place);
                 } else {
@@ -346,7 +346,7 @@ final class Reuse {
                 }
             } catch (StorageException e) {
                 kept.doubt(file.name());
-                contents.doubt(entry.sha256(), file.seen());
+                contents.doubt(entry.sha256(), file.lastSeen());
                 throw e;
             } finally {
                 kept.release(file);
@@ -380,11 +380,10 @@ final class Reuse {
         if (file == null || !ContentIndex.covers(entry.sizeBytes())) {
             return file != null;
         }
-        if (file.sharing() != Sharing.REJECTED && claim(entry, file)) {
+        if (!file.needsCopy() && claim(entry, file)) {
             return true;
         }
-        // If the copy fails, the next attempt decides again: the other path may be gone by then.
-        kept.update(file.name(), now -> now.sharing() == Sharing.UNDECIDED ? now : now.with(Sharing.HASHED));
+        kept.update(file.name(), Kept::copyBegun);
         if (build(entry, List.of(whole(entry)))) {
             return true;
         }
@@ -401,19 +400,19 @@ final class Reuse {
         claiming.lock();
         try {
             Set<Long> claimed = kept.withContent(entry.sha256())
-                    .filter(other -> !other.name().equals(file.name()) && other.sharing() == Sharing.CLAIMED)
+                    .filter(other -> !other.name().equals(file.name()) && other.claimsInode())
                     .map(Kept::inode)
                     .collect(Collectors.toSet());
             boolean isClaimed = isFree(entry, file.inode(), claimed) || isAt(entry.path(), file.inode());
             Iterator<PublishedFile> equal =
                     journal.withContent(entry.sha256()).limit(MAX_EQUAL_FILES).iterator();
-            while (!isClaimed && file.sharing() == Sharing.UNDECIDED && equal.hasNext()) {
+            while (!isClaimed && file.mayBeRelinked() && equal.hasNext()) {
                 PublishedFile other = equal.next();
                 isClaimed =
                         !staysPublished(other) && isFree(entry, other.stamp().inode(), claimed) && relink(entry, other);
             }
             if (isClaimed) {
-                kept.update(file.name(), now -> now.with(Sharing.CLAIMED));
+                kept.update(file.name(), Kept::inodeClaimed);
             }
             return isClaimed;
         } finally {

@@ -292,9 +292,9 @@ public final class Store implements LocalFiles {
             throws StorageException {
         Disk.Reader published = readPublished(path, sha256, sizeBytes);
         Kept file = published == null ? kept.get(Names.of(path, sha256)) : null;
-        return file == null || file.stamp() == null || file.sizeBytes() != sizeBytes
+        return file == null || !file.isReadable() || file.sizeBytes() != sizeBytes
                 ? published
-                : read(file.place(), file.seen());
+                : read(file.place(), file.lastSeen());
     }
 
     /**
@@ -304,7 +304,7 @@ public final class Store implements LocalFiles {
     private Disk.@Nullable Reader readRenamed(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         // The checks follow the order in which a file moves: kept, in a switch, published.
         Kept file = kept.get(Names.of(path, sha256));
-        if ((file == null || file.stamp() == null) && !journal.isChanging(path)) {
+        if ((file == null || !file.isReadable()) && !journal.isChanging(path)) {
             return readPublished(path, sha256, sizeBytes);
         }
         return parts.betweenSwitches(() -> Optional.ofNullable(readPublishedOrKept(path, sha256, sizeBytes)))
@@ -498,7 +498,7 @@ public final class Store implements LocalFiles {
     private boolean wasHereAt(Instant time, DeletedFile file) {
         Kept copy = kept.get(Names.of(file.entry()));
         return copy != null
-                && Instant.EPOCH.plusNanos(copy.seen().modifiedNanos()).isBefore(time)
+                && Instant.EPOCH.plusNanos(copy.lastSeen().modifiedNanos()).isBefore(time)
                 && !file.at().isBefore(time);
     }
 
@@ -565,7 +565,7 @@ public final class Store implements LocalFiles {
     /** Returns false for the bytes that another put has left, which need a new hash. */
     private boolean isTrusted(FileEntry put) {
         Kept file = kept.get(Names.of(put));
-        return file != null && (file.proof().isOf(put) || reuse.isRegistered(file));
+        return file != null && (file.isPromisedTo(put) || reuse.isRegistered(file));
     }
 
     /** The promise gets a name of its own, because a program may replace the published file. */
@@ -596,18 +596,14 @@ public final class Store implements LocalFiles {
 
     @Override
     public boolean isKept(FileEntry entry) {
-        return isKept(entry, Kept.Trust.STALE);
-    }
-
-    private boolean isKept(FileEntry entry, Kept.Trust least) {
         Kept file = kept.get(Names.of(entry));
-        boolean fits = file != null && file.sizeBytes() == entry.sizeBytes() && file.isDecided();
-        return file != null && fits && kept.isVerifiedFor(file, entry, least);
+        return file != null && file.isKeptFor(entry, parts.host().self());
     }
 
     @Override
     public boolean isPublishable(FileEntry entry) {
-        return isKept(entry, Kept.Trust.VERIFIED);
+        Kept file = kept.get(Names.of(entry));
+        return file != null && file.isPublishableAs(entry, parts.host().self());
     }
 
     @Override
@@ -657,8 +653,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public void attributesChanged(FileEntry entry) {
-        // The filter may want the file only now, and the bytes may be those of an earlier, failed put.
-        kept.update(Names.of(entry), file -> stale(file, entry));
+        kept.update(Names.of(entry), file -> file.attributesChanged(journal.has(entry)));
         attributes.add(entry);
     }
 
@@ -691,16 +686,9 @@ public final class Store implements LocalFiles {
         kept.all().forEach(file -> kept.update(file.name(), this::afterSnapshot));
     }
 
-    /** A snapshot can hide the end of the promised put, and a later put that has changed only the attributes. */
     private Kept afterSnapshot(Kept file) {
         FileEntry entry = file.entryIn(manifest);
-        long index = file.proof().index();
-        boolean isOlder = entry != null && index < entry.lsn().index();
-        return entry != null && isOlder ? stale(file, entry).withoutPut(-1) : file.withoutPut(index);
-    }
-
-    private Kept stale(Kept file, FileEntry entry) {
-        return file.claims().uses() > 0 || journal.has(entry) ? file : file.stale();
+        return file.snapshotInstalled(entry, entry != null && journal.has(entry));
     }
 
     @Override

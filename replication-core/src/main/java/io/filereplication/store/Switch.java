@@ -531,7 +531,7 @@ final class Switch {
                 }
                 makeDirectories(file.file.path().value());
                 if (file.isThere) {
-                    kept.published(Names.of(file.file.entry()), Kept::stale);
+                    kept.published(Names.of(file.file.entry()));
                 } else {
                     kept.publish(file.file, before != null && before.moveTo == null, file.spare);
                 }
