@@ -5,6 +5,8 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.workaround.LogSegments;
+import io.filereplication.workaround.PurgeGapFix;
+import io.filereplication.workaround.SnapshotChunkFix;
 import io.filereplication.workaround.SnapshotReplyFix;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -12,16 +14,17 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
@@ -44,7 +47,6 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.LifeCycle;
-import org.apache.ratis.util.SizeInBytes;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -101,8 +103,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
     /** The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this server. */
     private volatile long reportedIndex = -1;
-    /** See {@link #relyOnShipping}. */
-    private volatile boolean isShipped;
+    /** See {@link #relyOnShippingIf}. */
+    private volatile BooleanSupplier isShipped = () -> false;
     /** False if the user has switched automatic snapshots off, or a member behind a purged log could not get one. */
     private volatile boolean limitsLogBytes;
     /** False if the user has set the number of entries that a purge preserves. */
@@ -113,6 +115,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile boolean isPurging;
     /** True after an entry of another state machine. */
     private volatile boolean isForeign;
+
+    /** Null until {@link #initialize}. */
+    private volatile @Nullable RaftStorage raftStorage;
 
     private volatile @Nullable Function<ByteString, Optional<ByteString>> memberHandler;
 
@@ -127,7 +132,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         this.snapshots = new BackgroundSnapshot(
                 "manifest-snapshot-" + manifest.group(),
                 manifest::log,
-                index -> tell(o -> o.snapshotWritten(index)),
+                this::onSnapshotWritten,
                 disk,
                 System::nanoTime);
         this.files = snapshots.files();
@@ -155,9 +160,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
         manifest.shareWith(inOrderOfPaths);
     }
 
-    /** Says that the plugin transfers the snapshots instead of Ratis. Call this before {@link #initialize}. */
-    public void relyOnShipping() {
-        isShipped = true;
+    /** Says whether the plugin transfers the snapshots instead of Ratis. {@link #initialize} evaluates the condition. */
+    public void relyOnShippingIf(BooleanSupplier condition) {
+        isShipped = condition;
     }
 
     /** Index of the last snapshot that the leader installed since this process began, or -1. */
@@ -182,7 +187,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
      * @throws IllegalArgumentException with the evidence and the ways out
      */
     public void requireOwn(Path directory, RaftProperties properties) throws IOException {
-        Path absolute = directory.toAbsolutePath().normalize();
+        Path absolute = directory.toFile().getCanonicalFile().toPath();
         if (!Files.isDirectory(absolute) || checked.contains(absolute)) {
             return;
         }
@@ -198,6 +203,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         // The server may have another storage directory than the plugin was told.
         requireOwn(storage.getStorageDir().getRoot().toPath(), server.getProperties());
         super.initialize(server, groupId, storage);
+        raftStorage = storage;
         manifest.belongsTo(RaftIds.nodeId(server.getId()));
         if (!groupId.getUuid().equals(manifest.group().value())) {
             throw new IOException("The manifest of group " + manifest.group() + " was given to group " + groupId);
@@ -207,10 +213,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
             autoTriggerThreshold = Snapshot.autoTriggerThreshold(properties);
         }
         // An application's properties stay as they are, so the defaults of this group apply where it has set nothing.
-        SizeInBytes message =
-                properties.getSizeInBytes(GrpcConfigKeys.MESSAGE_SIZE_MAX_KEY, GrpcConfigKeys.MESSAGE_SIZE_MAX_DEFAULT);
-        boolean fits = Log.Appender.snapshotChunkSizeMax(properties).getSize() < message.getSize();
-        boolean isTransferred = isShipped || (fits && Log.Appender.installSnapshotEnabled(properties));
+        boolean isTransferred = Log.Appender.installSnapshotEnabled(properties)
+                ? SnapshotChunkFix.fits(properties)
+                : isShipped.getAsBoolean();
         limitsLogBytes = properties.getBoolean(Snapshot.AUTO_TRIGGER_ENABLED_KEY, isTransferred);
         keepsLogOfOlder = properties.get(Log.PURGE_PRESERVATION_LOG_NUM_KEY) == null;
         if (properties.get(Snapshot.RETENTION_FILE_NUM_KEY) == null) {
@@ -393,6 +398,18 @@ public final class ManifestStateMachine extends BaseStateMachine {
             outgrownIndex = snapshots.newestIndex();
         }
         snapshots.beginIfDue(manifest, term, isOutgrown ? 1 : Math.max(1, autoTriggerThreshold / 2));
+    }
+
+    /** Runs on the writer's thread. The purge gap counts entries of any size, so it does not apply to a large log. */
+    private void onSnapshotWritten(long index) {
+        try {
+            if (LogSegments.bytes(Objects.requireNonNull(raftStorage)) > BackgroundSnapshot.MIN_LOG_BYTES) {
+                PurgeGapFix.allowNextPurge(getServer().join().getDivision(getGroupId()));
+            }
+        } catch (IOException e) {
+            LOG.debug("Group {} was just removed", getGroupId(), e);
+        }
+        tell(o -> o.snapshotWritten(index));
     }
 
     /**

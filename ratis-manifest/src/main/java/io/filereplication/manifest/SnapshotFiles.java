@@ -79,7 +79,7 @@ final class SnapshotFiles implements StateMachineStorage {
 
     @Override
     public void init(RaftStorage storage) throws IOException {
-        Path found = storage.getStorageDir().getStateMachineDir().toPath();
+        Path found = storage.getStorageDir().getStateMachineDir().toPath().toAbsolutePath();
         directory = found;
         received = storage.getStorageDir().getTmpDir().toPath();
         Files.createDirectories(found);
@@ -311,10 +311,15 @@ final class SnapshotFiles implements StateMachineStorage {
     @Override
     public void format() {}
 
+    /**
+     * Ratis 3.3.0 sends a file's name relative to this directory, but only if both paths are absolute. With a relative
+     * storage directory, it would send a name that the follower rejects.
+     */
     @Override
     @SuppressWarnings("NullAway") // With null, Ratis chooses the directory, which is the same one.
     public File getSnapshotDir() {
-        return null;
+        Path known = directory;
+        return known == null ? null : known.toFile();
     }
 
     Path directory() {

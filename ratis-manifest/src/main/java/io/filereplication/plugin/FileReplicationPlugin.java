@@ -15,6 +15,7 @@ import io.filereplication.serve.ServeCapacity;
 import io.filereplication.setup.PeerAddresses;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.shipping.ShippedStateMachine;
+import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.DataStreamServing;
@@ -27,6 +28,7 @@ import io.filereplication.workaround.InstalledSnapshotFix;
 import io.filereplication.workaround.LeavingLeaderFix;
 import io.filereplication.workaround.NativeTlsFallback;
 import io.filereplication.workaround.RaftInterceptors;
+import io.filereplication.workaround.SnapshotChunkFix;
 import io.filereplication.workaround.StaleMatchIndexFix;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -83,7 +85,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     private final GroupTable groups;
     private final SharedParts shared;
     private final Parameters parameters;
-    private final @Nullable SnapshotShipping shipping;
+    private final SnapshotShipping shipping;
     private final OnDemandShipping onDemand;
     private final SetupCheck setup;
 
@@ -91,7 +93,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             GroupTable groups,
             SharedParts shared,
             Parameters parameters,
-            @Nullable SnapshotShipping shipping,
+            SnapshotShipping shipping,
             OnDemandShipping onDemand,
             SetupCheck setup) {
         this.setup = setup;
@@ -144,7 +146,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     : groups.isFormerFileGroup(group) ? null : others.apply(group);
             // The application may have added the group, with a manifest inside its state machine.
             parts = groups.find(group);
-            StateMachine returned = own == null ? known(groups.leftOver(group)) : shipped(group, known(own), parts);
+            StateMachine returned =
+                    own == null ? known(groups.leftOver(group)) : shipping.ship(group, known(own), parts);
             setup.onRegistered(group, own, returned);
             return returned;
         };
@@ -174,10 +177,6 @@ public final class FileReplicationPlugin implements AutoCloseable {
         return machine instanceof ShippedStateMachine shipped ? shipped.own() : machine;
     }
 
-    private StateMachine shipped(RaftGroupId group, StateMachine own, @Nullable GroupParts parts) {
-        return shipping == null ? own : shipping.ship(group, own, parts);
-    }
-
     /**
      * Lets the plugin transfer the state of a database that has no snapshot files until a member needs them, and that installs them
      * itself. The state machine is not wrapped: give it to the server as it is, and call this method at the end of its
@@ -196,7 +195,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
             throws IOException {
         Objects.requireNonNull(own, "own");
         Objects.requireNonNull(checkpoints, "checkpoints");
-        if (shipping == null || RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(server.getProperties())) {
+        if (!shipping.shipsApplications()
+                || RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(server.getProperties())) {
             throw new IllegalStateException(
                     "Ratis transfers the snapshots of group " + group
                             + " itself: call shipSnapshots() on the plugin's builder, and build the server with the same properties");
@@ -212,11 +212,11 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * The snapshot that this node fetches from other members at the moment, and how far it is. Empty if the group needs none, or without
-     * {@link Builder#shipSnapshots}.
+     * The snapshot that this node fetches from other members at the moment, and how far it is. Empty if the group needs none, or if the
+     * plugin does not transfer its snapshots.
      */
     public Optional<SnapshotDownload.Progress> snapshotDownload(RaftGroupId group) {
-        GroupTransfer state = shipping == null ? null : shipping.state(group);
+        GroupTransfer state = shipping.state(group);
         state = state == null ? onDemand.state(group) : state;
         return state == null ? Optional.empty() : state.download();
     }
@@ -536,7 +536,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * must ship snapshots, or none: members with different settings reject each other's snapshots until they agree.
          *
          * <p>If the application switches that setting off itself, each state machine that implements {@code
-         * notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning.
+         * notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning. The file groups of
+         * such an application do not need this call: the plugin always ships their snapshots if the setting is off.
          */
         public Builder shipSnapshots() {
             shipsSnapshots = true;
@@ -577,6 +578,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         self,
                         key);
             }
+            SnapshotChunkFix.fitIntoMessage(same, line -> LOG.info("{}: {}", self, line));
             RaftProperties ofServer = new RaftProperties(same);
             if (hasSecretTls) {
                 NodeChecks.secretTls(same, installedIn);
@@ -593,12 +595,12 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     RaftServerConfigKeys.DataStream.serverApiResolver(installedIn), shared.capacity, shared.responders);
             LocalServer server = new LocalServer();
             SnapshotShipping shipping =
-                    shipsSnapshots ? new SnapshotShipping(shared, same, serving, server::onInitialized) : null;
+                    new SnapshotShipping(shared, same, shipsSnapshots, serving, server::onInitialized);
             OnDemandShipping onDemand = new OnDemandShipping(shared, serving);
             InstallSettingMismatch mismatch = new InstallSettingMismatch(
-                    RaftServerConfigKeys.Log.Appender.installSnapshotEnabled(ofServer),
+                    shipping::isRatisTransferOn,
                     server::get,
-                    SnapshotShipping.replyPause(ofServer),
+                    SnapshotGate.replyPause(ofServer),
                     System::nanoTime,
                     NodeLog.of(self, null, System::nanoTime));
             GroupTable opened = new GroupTable(new GroupParts.Host(
@@ -622,9 +624,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 }
                 setup.install(
                         serving,
-                        new RaftInterceptors(
+                        shipping.noteUseOf(new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
-                                interceptors(opened, addresses, shipping, onDemand, mismatch)));
+                                interceptors(opened, addresses, shipping, onDemand, mismatch))));
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
             } catch (Throwable e) {
                 opened.close();
@@ -640,7 +642,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         private static List<ServerInterceptor> interceptors(
                 GroupTable groups,
                 AddressBook addresses,
-                @Nullable SnapshotShipping shipping,
+                SnapshotShipping shipping,
                 OnDemandShipping onDemand,
                 InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
@@ -651,8 +653,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
             }));
             interceptors.add(new LeavingLeaderFix(groups.server::get));
             interceptors.add(new InstalledSnapshotFix(groups.server::get, onDemand::shipped));
-            if (shipping != null) {
-                interceptors.add(shipping.gate());
+            interceptors.add(shipping.gate());
+            if (shipping.shipsApplications()) {
                 interceptors.addAll(onDemand.gates());
             }
             interceptors.add(mismatch);

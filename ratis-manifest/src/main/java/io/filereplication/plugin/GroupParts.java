@@ -115,9 +115,6 @@ final class GroupParts implements AutoCloseable {
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();
         if (stateMachine != null) {
             requireOwn(stateMachine, host.node().properties, settings.group());
-            if (host.snapshots().shipping() != null) {
-                stateMachine.relyOnShipping();
-            }
         }
         LocalFiles store = GroupFiles.openStore(context, manifest, this::files);
         raft = new GroupRaft(

@@ -123,7 +123,7 @@ final class OnDemandShipping {
     List<ServerInterceptor> gates() {
         return List.of(
                 new InstalledCheckpointGate(this::group),
-                new SnapshotGate(this::shipped, SnapshotShipping.replyPause(node.properties)));
+                new SnapshotGate(this::shipped, SnapshotGate.replyPause(node.properties)));
     }
 
     private final class Group extends GroupTransfer implements Closeable {

@@ -9,14 +9,9 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.jspecify.annotations.Nullable;
 
-/**
- * Reports the snapshot transfers of a server in the status and the metrics of its groups. Never blocks.
- *
- * @param shipping null if Ratis transfers the snapshots
- */
-record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDemand, InstallSettingMismatch mismatch) {
+/** Reports the snapshot transfers of a server in the status and the metrics of its groups. Never blocks. */
+record SnapshotReport(SnapshotShipping shipping, OnDemandShipping onDemand, InstallSettingMismatch mismatch) {
     /** Returns the source of a group's numbers. Its counters never decrease, even when Ratis closes the state machine. */
     Supplier<Numbers> numbers(RaftGroupId group) {
         AtomicReference<Numbers> last = new AtomicReference<>(Numbers.NONE);
@@ -38,13 +33,14 @@ record SnapshotReport(@Nullable SnapshotShipping shipping, OnDemandShipping onDe
         Optional<Problem> download = transfer(group)
                 .flatMap(GroupTransfer::download)
                 .map(progress -> Problem.Code.CATCHING_UP.problem("This node " + progress));
-        return Stream.concat(download.stream(), mismatch.problem(group).stream())
+        return Stream.of(download, shipping.missingGate(group), mismatch.problem(group))
+                .flatMap(Optional::stream)
                 .toList();
     }
 
     /** Empty for a group whose snapshots Ratis transfers. */
     private Optional<GroupTransfer> transfer(RaftGroupId group) {
-        GroupTransfer transfer = shipping == null ? null : shipping.state(group);
+        GroupTransfer transfer = shipping.state(group);
         return Optional.ofNullable(transfer == null ? onDemand.state(group) : transfer);
     }
 }

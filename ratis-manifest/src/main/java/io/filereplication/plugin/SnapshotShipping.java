@@ -1,6 +1,8 @@
 package io.filereplication.plugin;
 
+import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.membership.SnapshotMembers;
 import io.filereplication.shipping.Histories;
 import io.filereplication.shipping.OwnTransfer;
@@ -13,14 +15,15 @@ import io.filereplication.snapshot.SnapshotDownload.Parts;
 import io.filereplication.store.SnapshotSource;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.time.SharedThreads;
+import io.filereplication.workaround.NettySnapshotFix;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.server.GrpcServices;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -29,37 +32,72 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Brings the snapshots of all state machines of a server to its other members. Thread-safe. */
+/**
+ * Brings snapshots to the other members where Ratis does not: those of all state machines after {@code shipSnapshots()},
+ * and those of the file groups if the application has switched Ratis's transfer off. Thread-safe.
+ */
 final class SnapshotShipping {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotShipping.class);
 
     private final SharedParts node;
     private final RaftProperties applications;
+    private final boolean shipsApplications;
     private final SharedThreads threads;
     private final DataStreamServing serving;
     private final Consumer<RaftServer> onServer;
     private final Map<RaftGroupId, Group> groups = new ConcurrentHashMap<>();
 
+    /** True once a server has got the plugin's interceptors, without which no download starts. */
+    private volatile boolean isIntercepted;
+
     /**
      * Creates an object without groups.
      *
      * @param applications the application's own properties, which it may change until it builds the server
+     * @param shipsApplications true after {@code shipSnapshots()}
      * @param onServer is called when the server opens a group
      */
     SnapshotShipping(
-            SharedParts node, RaftProperties applications, DataStreamServing serving, Consumer<RaftServer> onServer) {
+            SharedParts node,
+            RaftProperties applications,
+            boolean shipsApplications,
+            DataStreamServing serving,
+            Consumer<RaftServer> onServer) {
         this.node = node;
         this.applications = applications;
+        this.shipsApplications = shipsApplications;
         this.threads = new SharedThreads(node.self + "-snapshots");
         this.serving = serving;
         this.onServer = onServer;
     }
 
+    boolean shipsApplications() {
+        return shipsApplications;
+    }
+
+    boolean isRatisTransferOn() {
+        return OwnTransfer.isRatisOn(applications);
+    }
+
+    /** Returns a customizer that calls {@code interceptors}, and notes that a server uses them. */
+    GrpcServices.Customizer noteUseOf(GrpcServices.Customizer interceptors) {
+        return (builder, types) -> {
+            isIntercepted = true;
+            return interceptors.customize(builder, types);
+        };
+    }
+
     /**
-     * Returns a state machine for Ratis that ships the snapshots of {@code own}, or {@code own} itself if it has a transfer of its own.
-     * {@code replicated} is null for a group without files.
+     * Returns a state machine for Ratis that ships the snapshots of {@code own}, or {@code own} itself if Ratis or the
+     * application transfers them. {@code replicated} is null for a group without files.
      */
     StateMachine ship(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated) {
+        if (replicated != null && replicated.hasStateMachine()) {
+            return shipFileGroup(id, own, replicated);
+        }
+        if (!shipsApplications) {
+            return own;
+        }
         if (OwnTransfer.isInCharge(own, applications)) {
             LOG.warn(
                     "{}: shipSnapshots() leaves the snapshots of {} to {}, because the application has set {} to false and"
@@ -71,12 +109,30 @@ final class SnapshotShipping {
                     RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY);
             return own;
         }
+        return wrap(id, own, replicated);
+    }
+
+    private StateMachine shipFileGroup(RaftGroupId id, StateMachine own, GroupParts files) {
+        if (isRatisTransferOn()) {
+            return own;
+        }
+        ManifestStateMachine manifest = files.stateMachine();
+        if (NettySnapshotFix.isNeeded(applications)) {
+            var unused = manifest.getServer().thenAccept(server -> NettySnapshotFix.acceptChunks(server, id));
+            return own;
+        }
+        // The application may request the state machine before it builds the server.
+        manifest.relyOnShippingIf(() -> isIntercepted);
+        return wrap(id, own, files);
+    }
+
+    private StateMachine wrap(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated) {
         Group group = new Group(id, own, replicated);
         groups.put(id, group);
         return group.machine;
     }
 
-    /** The state of a group's snapshots; null for a group that the server does not have. */
+    /** The state of a group's snapshots; null for a group that is not wrapped. */
     @Nullable
     GroupTransfer state(RaftGroupId id) {
         return groups.get(id);
@@ -87,15 +143,14 @@ final class SnapshotShipping {
         return group == null ? null : group.machine.shipped();
     }
 
-    /** The interceptor that replies to leaders. */
-    SnapshotGate gate() {
-        return new SnapshotGate(this::shipped, replyPause(node.properties));
+    /** See {@link ShippedGroup#missingGate}. */
+    Optional<Problem> missingGate(RaftGroupId id) {
+        return Optional.ofNullable(shipped(id)).flatMap(ShippedGroup::missingGate);
     }
 
-    /** The delay of a reply to a leader that would repeat its request at once. The leader sends no heartbeat meanwhile. */
-    static Duration replyPause(RaftProperties properties) {
-        long heartbeatMillis = RaftServerConfigKeys.Rpc.timeoutMin(properties).toLong(TimeUnit.MILLISECONDS) / 2;
-        return Duration.ofMillis(Math.max(1, Math.min(500, heartbeatMillis / 2)));
+    /** The interceptor that replies to leaders. */
+    SnapshotGate gate() {
+        return new SnapshotGate(this::shipped, SnapshotGate.replyPause(node.properties));
     }
 
     /** One group, from the moment when Ratis requests its state machine until Ratis closes it. */

@@ -1,5 +1,7 @@
 package io.filereplication.shipping;
 
+import static io.filereplication.shipping.SnapshotDirectories.withoutDots;
+
 import io.filereplication.StorageException;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import java.io.File;
@@ -35,7 +37,7 @@ final class NamedFiles {
         Path base = base(info, named, directory);
         Map<String, OwnFile> files = new LinkedHashMap<>();
         for (FileInfo file : named) {
-            Path path = base.resolve(file.getPath()).normalize();
+            Path path = withoutDots(base.resolve(file.getPath()));
             if (!path.startsWith(directory)) {
                 throw new StorageException(path + " is not below " + directory
                         + ": return the directory of the snapshots from getStateMachineStorage().getSnapshotDir()");
@@ -65,7 +67,7 @@ final class NamedFiles {
                 .filter(path -> !path.isAbsolute())
                 .toList();
         Path working = Path.of("").toAbsolutePath();
-        if (relative.stream().allMatch(path -> working.resolve(path).normalize().startsWith(directory))) {
+        if (relative.stream().allMatch(path -> withoutDots(path).startsWith(directory))) {
             return working;
         }
         List<Path> bases =
@@ -75,7 +77,7 @@ final class NamedFiles {
             bases.add(child.toPath());
         }
         bases.removeIf(base -> !relative.stream()
-                .map(path -> base.resolve(path).normalize())
+                .map(path -> withoutDots(base.resolve(path)))
                 .allMatch(path -> path.startsWith(directory) && Files.isRegularFile(path)));
         if (bases.size() != 1) {
             throw new StorageException("getLatestSnapshot() has relative names such as " + relative.get(0) + ", which "

@@ -36,7 +36,8 @@ public final class OwnTransfer {
                 && handlesNotifications(machine);
     }
 
-    private static boolean isRatisOn(RaftProperties properties) {
+    /** Returns true if Ratis transfers the snapshots. Does not log the setting, as Ratis's getter would. */
+    public static boolean isRatisOn(RaftProperties properties) {
         return properties.getBoolean(
                 INSTALL_SNAPSHOT_ENABLED_KEY, RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_DEFAULT);
     }

@@ -1,10 +1,12 @@
 package io.filereplication.shipping;
 
+import io.filereplication.Problem;
 import io.filereplication.SnapshotId;
 import io.filereplication.log.NodeLog;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
@@ -35,6 +37,12 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
 
     /** Null until {@link #open}. */
     private volatile @Nullable Opened opened;
+
+    /** True once a {@link SnapshotGate} has requested a decision. */
+    private volatile boolean hasGate;
+
+    /** The start of the leader's log in the last notification that has passed no gate; otherwise 0. */
+    private volatile long ungatedFirst;
 
     private record Opened(
             RaftServer server,
@@ -144,6 +152,7 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
 
     /** Decides the reply to a leader's notification. Never blocks. */
     GateDecision decide(InstallSnapshotRequestProto request) {
+        hasGate = true;
         Opened now = opened;
         RaftServer.Division division = now == null ? null : division(now.server());
         return now == null || division == null
@@ -171,10 +180,39 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     @SuppressWarnings("NullAway") // Ratis uses null for "no snapshot".
     CompletableFuture<TermIndex> beginInstallation(TermIndex first) {
         Opened now = opened();
+        if (!hasGate) {
+            onUngatedNotification(now, first);
+        }
         SnapshotId begun = first.getIndex() == 0
                 ? null
                 : now.installer().begin(now.notifications().configuration());
         return CompletableFuture.completedFuture(begun == null ? null : TermIndex.valueOf(begun.term(), begun.index()));
+    }
+
+    /** Pauses under the lock of a group that is stuck anyway, because the leader repeats its notification at once. */
+    private void onUngatedNotification(Opened now, TermIndex first) {
+        ungatedFirst = first.getIndex();
+        missingGate().ifPresent(problem -> {
+            now.parts().log().failure(LOG, "{}", problem);
+            try {
+                now.parts()
+                        .scheduler()
+                        .sleep(SnapshotGate.replyPause(now.server().getProperties()));
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            }
+        });
+    }
+
+    /** The cause and the way out, while this member needs a snapshot and its server has no gate. Never blocks. */
+    public Optional<Problem> missingGate() {
+        if (ungatedFirst == 0 || Indexes.applied(own) >= ungatedFirst - 1) {
+            return Optional.empty();
+        }
+        return Optional.of(Problem.Code.CATCHING_UP.problem(
+                "This node needs a snapshot, but cannot fetch one, because its server lacks the plugin's gRPC"
+                        + " customizer: set your own customizer before the plugin is built, and pass the plugin's"
+                        + " Parameters to the server and to its GrpcFactory"));
     }
 
     /** The snapshot whose installation has begun, until the state machine has loaded it; otherwise null. */

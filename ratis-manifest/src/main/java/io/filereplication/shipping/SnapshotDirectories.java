@@ -7,6 +7,7 @@ import java.nio.file.FileStore;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.util.Objects;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachineStorage;
@@ -73,7 +74,24 @@ record SnapshotDirectories(Path files, Path work) {
     }
 
     private static Path absolute(File file) {
-        return file.toPath().toAbsolutePath().normalize();
+        return withoutDots(file.toPath());
+    }
+
+    /** Returns an absolute, normalized path to the same file. {@link Path#normalize} alone is wrong for {@code link/..}. */
+    static Path withoutDots(Path path) {
+        Path absolute = path.toAbsolutePath();
+        Path result = Objects.requireNonNull(absolute.getRoot());
+        for (Path name : absolute) {
+            if (name.toString().equals("..") && Files.isSymbolicLink(result)) {
+                try {
+                    result = result.toRealPath();
+                } catch (IOException brokenLink) {
+                    return absolute; // The first use of the path fails, and names it.
+                }
+            }
+            result = result.resolve(name).normalize();
+        }
+        return result;
     }
 
     /** The file system on which this directory is, or would be created. */

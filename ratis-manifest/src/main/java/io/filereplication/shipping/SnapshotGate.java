@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
@@ -12,6 +13,7 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotResult;
 import org.apache.ratis.proto.RaftProtos.RaftRpcReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
@@ -29,12 +31,18 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Replies are sent after a short pause, because the leader repeats its notification at once. No thread of Ratis waits meanwhile.
  *
- * @param groups returns null for a group that the server does not have
+ * @param groups returns null for a group whose notifications pass unchanged
  * @param pause must be below the time between two heartbeats
  */
 public record SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups, Duration pause)
         implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotGate.class);
+
+    /** The delay of a reply to a leader that would repeat its request at once. The leader sends no heartbeat meanwhile. */
+    public static Duration replyPause(RaftProperties properties) {
+        long heartbeatMillis = RaftServerConfigKeys.Rpc.timeoutMin(properties).toLong(TimeUnit.MILLISECONDS) / 2;
+        return Duration.ofMillis(Math.max(1, Math.min(500, heartbeatMillis / 2)));
+    }
 
     @Override
     public <Q, R> ServerCall.Listener<Q> interceptCall(

@@ -11,6 +11,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -34,7 +35,7 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
     /** A mismatch has ended if no leader has repeated its request for this long. */
     private static final Duration EXPIRY = Duration.ofSeconds(15);
 
-    private final boolean expectsChunks;
+    private final BooleanSupplier expectsChunks;
     private final Supplier<@Nullable RaftServer> server;
     private final Executor afterPause;
     private final Ticker time;
@@ -44,12 +45,16 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
     private record Mismatch(String leader, long atNanos) {}
 
     /**
-     * @param expectsChunks this server's value of the setting
+     * @param expectsChunks this server's value of the setting, which may change until the server is built
      * @param server returns null until the server is known; until then, all requests pass
      * @param pause must be below the heartbeat interval, because the leader sends no heartbeat meanwhile
      */
     public InstallSettingMismatch(
-            boolean expectsChunks, Supplier<@Nullable RaftServer> server, Duration pause, Ticker time, NodeLog log) {
+            BooleanSupplier expectsChunks,
+            Supplier<@Nullable RaftServer> server,
+            Duration pause,
+            Ticker time,
+            NodeLog log) {
         this.expectsChunks = expectsChunks;
         this.server = server;
         this.afterPause = CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS, Runnable::run);
@@ -61,7 +66,7 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
     protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
         RaftGroupId group =
                 RaftGroupId.valueOf(request.getServerRequest().getRaftGroupId().getId());
-        if (request.hasSnapshotChunk() == expectsChunks
+        if (request.hasSnapshotChunk() == expectsChunks.getAsBoolean()
                 || AppendEntriesFix.log(server.get(), request.getServerRequest().getRaftGroupId()) == null) {
             mismatches.remove(group);
             return request;
@@ -84,10 +89,11 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
     }
 
     private String describe(Mismatch mismatch) {
+        boolean here = expectsChunks.getAsBoolean();
         return "This node needs a snapshot, but the leader " + mismatch.leader()
                 + " transfers snapshots in another way: "
-                + RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY + " is " + !expectsChunks
-                + " there and " + expectsChunks
+                + RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY + " is " + !here
+                + " there and " + here
                 + " here. Finish the upgrade, or call shipSnapshots() on all members or on"
                 + " none. This node catches up when a member with the same setting becomes the leader";
     }

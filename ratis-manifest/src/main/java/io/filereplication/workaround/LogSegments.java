@@ -2,6 +2,7 @@ package io.filereplication.workaround;
 
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -10,6 +11,7 @@ import java.util.List;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.raftlog.segmented.LogSegment;
@@ -74,6 +76,15 @@ public final class LogSegments {
         for (LogSegmentPath file : LogSegmentPath.getLogSegmentPaths(storage)) {
             segments.add(Segment.of(file));
         }
+    }
+
+    /** The size of the log on the disk. Ratis may have the log open. */
+    public static long bytes(RaftStorage storage) {
+        return Stream.ofNullable(storage.getStorageDir().getCurrentDir().listFiles())
+                .flatMap(Stream::of)
+                .filter(file -> NAME.matcher(file.getName()).matches())
+                .mapToLong(File::length)
+                .sum();
     }
 
     public boolean isEmpty() {

@@ -19,6 +19,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.raftlog.RaftLogIndex;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
 import org.jspecify.annotations.Nullable;
@@ -88,12 +89,25 @@ public final class PrivateAccess {
             "end the process then",
             field("server.raftlog.segmented.SegmentedRaftLog", "cacheEviction", AwaitToRun.class));
 
+    static final PrivateAccess PURGE_GAP = new PrivateAccess(
+            "the log of a file group is purged only after raft.server.log.purge.gap entries, whatever their size",
+            "lower that setting",
+            field("server.raftlog.RaftLogBase", "purgeIndex", RaftLogIndex.class));
+
+    static final PrivateAccess NETTY_SNAPSHOT = new PrivateAccess(
+            "with Netty RPC and install.snapshot.enabled=false, a member behind a purged log cannot catch up",
+            "use gRPC",
+            field("RaftServerImpl", "snapshotInstallationHandler", Object.class),
+            field("SnapshotInstallationHandler", "installSnapshotEnabled", boolean.class));
+
     private static final List<PrivateAccess> ALL = List.of(
             LISTENER_STAGING,
             LISTENER_ROLE,
             INITIAL_PEERS,
             PENDING_TRANSFER,
             SNAPSHOT_REPLY,
+            PURGE_GAP,
+            NETTY_SNAPSHOT,
             CLIENT_CHANNEL,
             ACCEPT_LOG,
             PEER_CHANNEL,
@@ -207,6 +221,11 @@ public final class PrivateAccess {
         } else {
             LOG.debug("{}: Ratis has rejected a workaround", name, failure);
         }
+    }
+
+    /** Writes the field that was declared with this name. */
+    void set(Object owner, String name, Object value) throws ReflectiveOperationException {
+        ((Field) Objects.requireNonNull(members.get(name), name)).set(owner, value);
     }
 
     /** Calls the method, or reads the field, that was declared with this name. */

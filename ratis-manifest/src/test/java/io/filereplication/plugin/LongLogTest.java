@@ -66,9 +66,9 @@ class LongLogTest {
     }
 
     @Test
-    void besideAnApplicationOnlyTheFileGroupGetsSnapshots() throws Exception {
+    void besideAnApplicationOnlyTheFileGroupGetsSnapshotsAndIsPurgedDespiteTheGap() throws Exception {
         RaftProperties properties = member.properties();
-        RaftServerConfigKeys.Log.setPurgeGap(properties, 1);
+        RaftServerConfigKeys.Log.setPurgeGap(properties, 1_000_000);
         BaseStateMachine application = new BaseStateMachine() {
             @Override
             public long takeSnapshot() {
@@ -93,22 +93,13 @@ class LongLogTest {
         }
     }
 
-    /** A new member could never catch up with a purged log. */
     @ParameterizedTest
-    @CsvSource({
-        "raft.server.log.appender.install.snapshot.enabled, false, false",
-        "raft.server.log.appender.install.snapshot.enabled, false, true",
-        "raft.grpc.message.size.max, 16MB, false"
-    })
-    void withoutTheTransferOfRatisOnlyShippedSnapshotsAreTaken(String key, String value, boolean isShipped)
-            throws Exception {
+    @CsvSource({"raft.server.log.appender.install.snapshot.enabled, false", "raft.grpc.message.size.max, 16MB"})
+    void settingsThatPreventTheTransferOfRatisPreventNoSnapshot(String key, String value) throws Exception {
         RaftProperties properties = member.properties();
         properties.set(key, value);
         FileReplicationServer.Builder builder =
                 member.builder(RaftGroup.valueOf(id, member.peer())).setProperties(properties);
-        if (isShipped) {
-            builder.configurePlugin(plugin -> plugin.shipSnapshots());
-        }
         RaftServer.Division division;
         try (FileReplicationServer server = builder.build()) {
             server.start();
@@ -120,7 +111,33 @@ class LongLogTest {
         }
 
         // The close has waited for a snapshot that was being written.
-        assertThat(snapshots(division)).hasSize(isShipped ? 1 : 0);
+        assertThat(snapshots(division)).hasSize(1);
+    }
+
+    /** The log between two snapshots is small here, but the complete log is not. */
+    @Test
+    void frequentSnapshotsPurgeALargeLogDespiteTheGap() throws Exception {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(properties, 8);
+        RaftServerConfigKeys.Log.setPurgeGap(properties, 1_000_000);
+        try (FileReplicationNode node = node(properties)) {
+            RaftServer.Division division = node.server().getDivision(id);
+            for (int i = 0; i < 15; i++) {
+                delete(node.files(), LONG_PATHS);
+            }
+            assertThat(division.getRaftLog().getStartIndex())
+                    .as("the gap applies to a small log")
+                    .isZero();
+
+            for (int i = 0; i < 9; i++) {
+                delete(node.files(), LONG_PATHS);
+            }
+
+            await().atMost(TIMEOUT).until(() -> {
+                append(node, 1);
+                return division.getRaftLog().getStartIndex() > 0;
+            });
+        }
     }
 
     @Test

@@ -35,7 +35,7 @@ class InstallSettingMismatchTest {
         RaftServer server =
                 returning(RaftServer.class, returning(RaftServer.Division.class, returning(RaftLog.class, true)));
         InstallSettingMismatch mismatch = new InstallSettingMismatch(
-                expectsChunks, () -> server, Duration.ZERO, time, NodeLog.of(NodeId.of("n1"), null, time));
+                () -> expectsChunks, () -> server, Duration.ZERO, time, NodeLog.of(NodeId.of("n1"), null, time));
 
         var call = send(mismatch, !expectsChunks);
 
