@@ -575,7 +575,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     @Override
     public void notifyGroupRemove() {
-        tell(StateMachineObserver::groupRemoved);
+        observer.groupRemoved();
     }
 
     private void tell(Consumer<StateMachineObserver> event) {

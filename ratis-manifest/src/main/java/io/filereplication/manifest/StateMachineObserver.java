@@ -32,6 +32,9 @@ public interface StateMachineObserver {
     /** Ratis could not write its log, and will not try again before a restart. Called on the thread that writes the log. */
     default void logFailed(Throwable cause) {}
 
-    /** The group is being removed from this server. */
+    /**
+     * The group is being removed from this server. Unlike the other methods, this one may wait for the disk, and its
+     * exception keeps Ratis from deleting the group's directory.
+     */
     default void groupRemoved() {}
 }

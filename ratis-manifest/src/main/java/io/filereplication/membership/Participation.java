@@ -323,9 +323,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (rpc.type() == Rpc.Type.START_ELECTION) {
             return Optional.empty();
         }
-        // Ratis would tell such a candidate to shut down, although it may be waiting to be added.
+        // Ratis would tell such a candidate to shut down, although it may be waiting to be added. A file group
+        // returns to a server with its old log, even if the application's group returns without one.
         LocalLog log = now.log();
-        if ((managesMembers || rpc.type() == Rpc.Type.EMPTY_VOTE)
+        if ((!isOfApplication || rpc.type() == Rpc.Type.EMPTY_VOTE)
                 && log != null
                 && !log.members().contains(rpc.from())) {
             return Optional.of(rpc.from() + " is not a member");

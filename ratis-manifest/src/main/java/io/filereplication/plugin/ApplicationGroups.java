@@ -11,11 +11,9 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
-import org.apache.ratis.protocol.ClientId;
-import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
 import org.jspecify.annotations.Nullable;
@@ -34,8 +32,8 @@ final class ApplicationGroups implements StateMachine.Registry {
     private final @Nullable RaftGroupId first;
     private final StateMachine.Registry registry;
     private final UnaryOperator<GroupSettings> options;
-    /** The application's groups that have files. */
-    private final Set<RaftGroupId> withFiles = new HashSet<>();
+    /** The application's groups that have files. Changed only under the lock. */
+    private final Set<RaftGroupId> withFiles = ConcurrentHashMap.newKeySet();
     /** The registry's replies for the stored groups, until the server requests them. */
     private final Map<RaftGroupId, @Nullable StateMachine> prepared = new HashMap<>();
 
@@ -65,6 +63,11 @@ final class ApplicationGroups implements StateMachine.Registry {
         }
         table.scheduler.executeAfter(INTERVAL, this::stopRemoved);
         return this;
+    }
+
+    /** Returns true if the application has supplied the state machine of this group. Never blocks. */
+    boolean contains(RaftGroupId id) {
+        return withFiles.contains(id);
     }
 
     @Override
@@ -127,14 +130,7 @@ final class ApplicationGroups implements StateMachine.Registry {
         if (!withFiles.remove(id)) {
             return;
         }
-        RaftGroupId beside = GroupBeside.idOf(id);
-        RaftServer server = table.server.get();
-        if (server != null) {
-            // This call closes a running group before it returns. It fails if the file group has not begun yet.
-            var unused = server.groupManagementAsync(GroupManagementRequest.newRemove(
-                    ClientId.randomId(), server.getId(), CallId.getAndIncrement(), beside, false, false));
-        }
-        table.remove(beside);
+        table.removeBeside(id);
         table.remove(id);
     }
 }

@@ -319,8 +319,8 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /** Sets objects for Ratis, such as a {@code TlsConf}. The node does not change them, so several nodes can share them. */
-        public Builder setParameters(Parameters objects) {
-            parameters = Objects.requireNonNull(objects, "parameters");
+        public Builder setParameters(@Nullable Parameters objects) {
+            parameters = Objects.requireNonNullElseGet(objects, Parameters::new);
             return this;
         }
 
@@ -414,8 +414,8 @@ public final class FileReplicationNode implements AutoCloseable {
                     .setOption(RaftStorage.StartupOption.RECOVER);
             RaftGroupId id = members.getGroupId();
             String name = self.getId() + "@" + id;
-            OwnedServer owned = new OwnedServer(
-                    name, self.getId(), settings, parameters, builder, server, FileReplicationPlugin::registry);
+            OwnedServer owned =
+                    new OwnedServer(name, self.getId(), settings, parameters, builder, server, /* groups= */ null);
             return new FileReplicationNode(listening, known, id, owned);
         }
 

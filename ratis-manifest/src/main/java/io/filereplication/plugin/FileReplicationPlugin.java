@@ -140,6 +140,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     public StateMachine.Registry registry(StateMachine.Registry others) {
         setup.onRegistryCreated();
         return group -> {
+            groups.requireNotRemoved(group);
             GroupParts parts = groups.find(group);
             StateMachine own = parts != null && parts.hasStateMachine()
                     ? parts.stateMachine()

@@ -37,9 +37,11 @@ import org.jspecify.annotations.Nullable;
  */
 public final class FileReplicationServer implements AutoCloseable {
     private final OwnedServer owned;
+    private final RaftServer ofApplication;
 
     private FileReplicationServer(OwnedServer owned) {
         this.owned = owned;
+        this.ofApplication = ApplicationServer.of(owned);
     }
 
     /** Throws {@link IllegalStateException} if the class path has a version of Ratis that is too old. */
@@ -51,11 +53,12 @@ public final class FileReplicationServer implements AutoCloseable {
     /**
      * Starts the Ratis server and the replication. If the start fails, this server is closed. Idempotent.
      *
+     * @throws IOException if a port is taken, or a group cannot be loaded
      * @throws IllegalArgumentException if the setup has a mistake; see {@link FileReplicationPlugin#start}
      * @throws IllegalStateException after {@link #close()}
      */
     public void start() throws IOException {
-        owned.start(() -> {}, () -> {});
+        owned.start();
     }
 
     /** The files beside one of the application's groups. Short for {@code group(id).files()}. */
@@ -77,12 +80,29 @@ public final class FileReplicationServer implements AutoCloseable {
         return owned.plugin;
     }
 
-    /** The Ratis server. This object starts and closes it. */
+    /**
+     * Returns this server for code that expects a {@link RaftServer}. Its {@code start} and {@code close} are those of
+     * this object. {@code getGroupIds}, {@code getGroups} and {@code getGroupList} show only the groups that have a state
+     * machine of the application. All other calls go to {@link #server()}. Always returns the same object.
+     *
+     * <p>Ratis itself passes {@link #server()} to state machines, and lists the file groups to remote clients.
+     */
+    public RaftServer asRaftServer() {
+        return ofApplication;
+    }
+
+    /** The Ratis server, with the file groups. This object starts and closes it. See also {@link #asRaftServer()}. */
     public RaftServer server() {
         return owned.server;
     }
 
-    /** Hands over each file group that this server leads, stops the replication, and closes the Ratis server. Idempotent. */
+    /**
+     * Hands over each file group that this server leads, stops the replication, and closes the Ratis server. Idempotent.
+     *
+     * <p>Like Ratis, this method waits until the application's state machines have written their last snapshots and are
+     * closed. It waits at most 30 s longer for the rest of the server. The wait for the state machines also ends after
+     * 30 s if the thread is interrupted, if a state machine makes the call, or if another call is closing the server.
+     */
     @Override
     public void close() {
         owned.close();
@@ -93,7 +113,10 @@ public final class FileReplicationServer implements AutoCloseable {
         return owned.toString();
     }
 
-    /** Has the methods of {@link RaftServer.Builder}, and {@link #setFiles}. Not thread-safe. */
+    /**
+     * Has the methods of {@link RaftServer.Builder}, and {@link #setFiles}. As in Ratis, null leaves an argument of those
+     * methods unset. Not thread-safe.
+     */
     public static final class Builder {
         private final RaftServer.Builder server = RaftServer.newBuilder().setOption(StartupOption.RECOVER);
         private @Nullable RaftPeerId id;
@@ -111,28 +134,30 @@ public final class FileReplicationServer implements AutoCloseable {
         private Builder() {}
 
         /** The server's peer id. Required. */
-        public Builder setServerId(RaftPeerId serverId) {
-            id = Objects.requireNonNull(serverId, "serverId");
+        public Builder setServerId(@Nullable RaftPeerId serverId) {
+            id = serverId;
             return this;
         }
 
         /** The application's group. A server that will be added to a running group gets the group without peers. */
-        public Builder setGroup(RaftGroup members) {
-            server.setGroup(Objects.requireNonNull(members, "group"));
-            first = members.getGroupId().equals(RaftGroupId.emptyGroupId()) ? null : members.getGroupId();
+        public Builder setGroup(@Nullable RaftGroup members) {
+            server.setGroup(members);
+            first = members == null || members.getGroupId().equals(RaftGroupId.emptyGroupId())
+                    ? null
+                    : members.getGroupId();
             return this;
         }
 
         /** The state machine of the group in {@link #setGroup}. Without such a group, it is for the group that is added later. */
-        public Builder setStateMachine(StateMachine own) {
-            stateMachine = Objects.requireNonNull(own, "stateMachine");
+        public Builder setStateMachine(@Nullable StateMachine own) {
+            stateMachine = own;
             registry = null;
             return this;
         }
 
         /** The state machines of several groups. The registry never gets the id of a file group, and may return null to reject a group. */
-        public Builder setStateMachineRegistry(StateMachine.Registry own) {
-            registry = Objects.requireNonNull(own, "stateMachineRegistry");
+        public Builder setStateMachineRegistry(StateMachine.@Nullable Registry own) {
+            registry = own;
             return this;
         }
 
@@ -140,26 +165,26 @@ public final class FileReplicationServer implements AutoCloseable {
          * The option for the application's group. The default is {@code RECOVER}, which also creates the group if the server has one storage
          * directory. With several, pass {@code FORMAT} at the first start only: a group that is missing may be on a disk that is not mounted.
          */
-        public Builder setOption(StartupOption startup) {
-            server.setOption(Objects.requireNonNull(startup, "option"));
+        public Builder setOption(@Nullable StartupOption startup) {
+            server.setOption(Objects.requireNonNullElse(startup, StartupOption.RECOVER));
             return this;
         }
 
         /** The parent of Ratis's threads. */
-        public Builder setThreadGroup(ThreadGroup threads) {
-            server.setThreadGroup(Objects.requireNonNull(threads, "threadGroup"));
+        public Builder setThreadGroup(@Nullable ThreadGroup threads) {
+            server.setThreadGroup(threads);
             return this;
         }
 
         /** The settings of Ratis and of {@link FileReplicationConfigKeys}. Required. The server gets a copy, with the settings that files need. */
-        public Builder setProperties(RaftProperties settings) {
-            properties = Objects.requireNonNull(settings, "properties");
+        public Builder setProperties(@Nullable RaftProperties settings) {
+            properties = settings;
             return this;
         }
 
         /** Objects for Ratis, such as a {@code TlsConf}. The server does not change them. */
-        public Builder setParameters(Parameters objects) {
-            parameters = Objects.requireNonNull(objects, "parameters");
+        public Builder setParameters(@Nullable Parameters objects) {
+            parameters = Objects.requireNonNullElseGet(objects, Parameters::new);
             return this;
         }
 
@@ -217,7 +242,7 @@ public final class FileReplicationServer implements AutoCloseable {
          * Checks the settings, opens the storage and the control sockets, and builds the Ratis server, which binds the data port.
          *
          * @throws IllegalArgumentException if a part is missing or a setting is invalid; the message names it
-         * @throws IOException if the secret, the storage or the data port cannot be used
+         * @throws IOException if the secret or the storage cannot be used
          */
         public FileReplicationServer build() throws IOException {
             RaftPeerId self = FileReplicationPlugin.Builder.given("the server's id: setServerId", id);
@@ -236,8 +261,7 @@ public final class FileReplicationServer implements AutoCloseable {
                     parameters,
                     builder,
                     server,
-                    plugin -> plugin.registry(
-                            new ApplicationGroups(plugin, home, first, machines, groupOptions).start())));
+                    plugin -> new ApplicationGroups(plugin, home, first, machines, groupOptions).start()));
         }
 
         /** Ratis would also give the state machine each group that it finds on the disk. */

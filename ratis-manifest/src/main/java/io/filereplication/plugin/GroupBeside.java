@@ -25,6 +25,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogInfoProto;
@@ -82,7 +83,11 @@ final class GroupBeside {
     private final RaftGroupId id;
     private final GroupContext context;
     private final UnaryOperator<RaftPeer> where;
+    /** True once Ratis has initialized the state machine, which it cannot do twice. */
+    private final BooleanSupplier wasServed;
+
     private final Scheduler time;
+    private final GroupRemoval removal;
     private volatile Optional<Problem> problem = Optional.empty();
     /** True while the elections of this node are paused. Only {@link #step} uses this field. */
     private volatile boolean isPaused;
@@ -123,13 +128,16 @@ final class GroupBeside {
     }
 
     /** Call this before the server has the application's group. {@code where} returns a peer with the addresses that this node uses for it. */
-    GroupBeside(RaftGroupId ofApplication, GroupContext context, UnaryOperator<RaftPeer> where)
+    GroupBeside(
+            RaftGroupId ofApplication, GroupContext context, UnaryOperator<RaftPeer> where, BooleanSupplier wasServed)
             throws StorageException {
         this.where = where;
+        this.wasServed = wasServed;
         this.ofApplication = ofApplication;
         this.id = context.settings().group();
         this.context = context;
         this.time = context.newScheduler("beside", 1);
+        this.removal = new GroupRemoval(ofApplication, context);
         isFirstStart = !hasMembers(ofApplication);
         if (isFirstStart) {
             // Created in advance, because a leader may store its members here before this class sees the initial ones.
@@ -208,13 +216,17 @@ final class GroupBeside {
         }
     }
 
-    private static Path hidden(Path directory) {
+    static Path hidden(Path directory) {
         return directory.resolveSibling(directory.getFileName() + HIDDEN);
     }
 
-    /** The reason why this node is not in the file group yet, with the way out. */
+    /** The reason why this node is not in the file group, with the way out. */
     Optional<Problem> problem() {
-        return problem;
+        return removal.problem().or(() -> problem);
+    }
+
+    GroupRemoval removal() {
+        return removal;
     }
 
     /** Returns true if this process has found the file group on another member, and had no log of its own. */
@@ -240,6 +252,9 @@ final class GroupBeside {
     }
 
     private void poll(long startNanos, String logged) {
+        if (removal.problem().isPresent()) {
+            return;
+        }
         try {
             problem = step().map(Code.AWAITING_GROUP::problem);
         } catch (IOException | RuntimeException e) {
@@ -270,7 +285,9 @@ final class GroupBeside {
         RaftServer.Division own = context.server().division(ofApplication);
         // One thread of Ratis starts all groups, and the application's start may read the status of the files.
         boolean hasStarted = own != null && own.getInfo().getCurrentRole() != null;
-        if (context.division() == null && hasStarted && hasMembers(id)) {
+        if (context.division() == null && wasServed.getAsBoolean()) {
+            return Optional.of("The server is removing the file group");
+        } else if (context.division() == null && hasStarted && hasMembers(id)) {
             // The application's group was added again. The files may need this server even if that group does not.
             add(server, List.of());
         } else if (context.division() == null) {

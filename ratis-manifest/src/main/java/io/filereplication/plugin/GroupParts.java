@@ -232,6 +232,11 @@ final class GroupParts implements AutoCloseable {
         return Optional.ofNullable(following);
     }
 
+    /** Empty unless this group is beside an application's group. */
+    Optional<GroupRemoval> removal() {
+        return raft.beside().map(GroupBeside::removal);
+    }
+
     // The constructor's callbacks cannot read a final field that is assigned later.
 
     private GroupFiles files() {
@@ -298,7 +303,8 @@ final class GroupParts implements AutoCloseable {
 
         @Override
         public void groupRemoved() {
-            onRemoved.run();
+            // After an unwanted removal, the parts stay open to report it.
+            removal().filter(GroupRemoval::isUnwanted).ifPresentOrElse(GroupRemoval::moveAside, onRemoved);
         }
 
         @Override

@@ -32,6 +32,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -84,7 +85,10 @@ final class GroupRaft {
         GroupSettings settings = context.settings();
         NodeId self = context.self();
         members = new RaftMembership(context::division, settings.addresses());
-        beside = ofApplication == null ? null : new GroupBeside(ofApplication, context, members::where);
+        // A server that does not use the plugin's registry has another state machine in this group.
+        BooleanSupplier isInitialized =
+                () -> stateMachine == null || stateMachine.getServer().isDone();
+        beside = ofApplication == null ? null : new GroupBeside(ofApplication, context, members::where, isInitialized);
         Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(
@@ -93,8 +97,7 @@ final class GroupRaft {
         participation = context.own(new Participation(
                 self,
                 new Participation.Host(
-                        // A server that does not use the plugin's registry has another state machine in this group.
-                        () -> stateMachine == null || stateMachine.getServer().isDone() ? context.division() : null,
+                        () -> isInitialized.getAsBoolean() ? context.division() : null,
                         manifest,
                         this::isCurrent,
                         () -> beside != null && beside.isEstablished(),

@@ -96,6 +96,7 @@ final class GroupTable {
             withFilesBeside.add(settings.group());
         }
         try {
+            GroupRemoval.bringBack(id, shared.properties);
             add(settings.withGroup(id), null, settings.group());
             GroupBeside.hideIfEmpty(id, shared.properties);
         } catch (IOException e) {
@@ -271,6 +272,17 @@ final class GroupTable {
                         .orElse("It was not added to the plugin. To serve it, add it before the server is built"));
     }
 
+    /** Throws {@link IllegalStateException} after an unwanted removal, because Ratis would create an empty directory. */
+    void requireNotRemoved(RaftGroupId id) {
+        removal(id).flatMap(GroupRemoval::problem).ifPresent(problem -> {
+            throw new IllegalStateException(problem.toString());
+        });
+    }
+
+    private Optional<GroupRemoval> removal(RaftGroupId id) {
+        return Optional.ofNullable(find(id)).flatMap(GroupParts::removal);
+    }
+
     /** Throws {@link IllegalArgumentException} if another state machine has written this group's Raft directory. */
     void requireNotForeign(RaftGroupId id) {
         Optional.ofNullable(stored(id)).flatMap(RaftDirectory::foreign).ifPresent(evidence -> {
@@ -312,6 +324,13 @@ final class GroupTable {
         }
         all.forEach(group -> group.parts().lifecycle.start());
         return true;
+    }
+
+    /** Takes the file group beside an application's group off the server, and closes it. Its directories stay. */
+    void removeBeside(RaftGroupId ofApplication) {
+        RaftGroupId id = GroupBeside.idOf(ofApplication);
+        removal(id).ifPresent(GroupRemoval::removeFromServer);
+        remove(id);
     }
 
     /** Closes the group, if it exists, and waits until its storage is closed. */

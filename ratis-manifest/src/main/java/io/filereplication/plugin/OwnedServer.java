@@ -3,41 +3,63 @@ package io.filereplication.plugin;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import io.filereplication.workaround.CacheEvictionFix;
+import io.filereplication.workaround.UnstartedServerFix;
 import java.io.IOException;
+import java.net.BindException;
+import java.nio.channels.UnresolvedAddressException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.util.ExitUtils;
 import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.function.CheckedFunction;
 import org.apache.ratis.util.function.CheckedRunnable;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * A Ratis server and its plugin, which start and close together: the common part of {@link FileReplicationServer} and {@link
- * FileReplicationNode}. Thread-safe: if two threads start or close it at once, the second waits for the first.
+ * FileReplicationNode}. Thread-safe.
  */
 final class OwnedServer {
     private static final Logger LOG = LoggerFactory.getLogger(OwnedServer.class);
-    private static final int SERVER_CLOSE_SECONDS = 30;
+    /** Ratis may wait for a disk for ever. */
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
+
+    private static final Duration CLOSE_POLL = Duration.ofMillis(100);
 
     final FileReplicationPlugin plugin;
     final RaftServer server;
     private final String name;
-    private boolean isStarted;
-    private boolean isClosed;
+    /** Null for a node, which has no application. */
+    private final @Nullable ApplicationGroups application;
 
-    /** Builds the plugin and then the server, with the same id, properties and parameters. {@code name} is the prefix of log lines. */
+    private final AtomicBoolean isClosing = new AtomicBoolean();
+    private final CompletableFuture<Void> closed = new CompletableFuture<>();
+    private boolean isStarted;
+
+    /**
+     * Builds the plugin and then the server, with the same id, properties and parameters.
+     *
+     * @param name the prefix of log lines
+     * @param groups opens the application's groups; null for a node
+     */
     OwnedServer(
             String name,
             RaftPeerId id,
@@ -45,7 +67,7 @@ final class OwnedServer {
             Parameters parameters,
             FileReplicationPlugin.Builder files,
             RaftServer.Builder raft,
-            CheckedFunction<FileReplicationPlugin, StateMachine.Registry, IOException> registry)
+            @Nullable CheckedFunction<FileReplicationPlugin, ApplicationGroups, IOException> groups)
             throws IOException {
         this.name = name;
         Parameters own = ownParameters(parameters);
@@ -59,7 +81,9 @@ final class OwnedServer {
         }
         try {
             raft.setServerId(id).setProperties(properties).setParameters(own);
-            server = raft.setStateMachineRegistry(registry.apply(plugin)).build();
+            application = groups == null ? null : groups.apply(plugin);
+            raft.setStateMachineRegistry(application == null ? plugin.registry() : plugin.registry(application));
+            server = raft.build();
         } catch (IOException | RuntimeException | Error e) {
             plugin.close();
             throw e;
@@ -91,26 +115,60 @@ final class OwnedServer {
         };
     }
 
+    /** The groups of the server that have a state machine of the application. Never blocks. */
+    List<RaftGroupId> applicationGroupIds() {
+        List<RaftGroupId> ids = new ArrayList<>();
+        for (RaftGroupId id : server.getGroupIds()) {
+            if (application != null && application.contains(id)) {
+                ids.add(id);
+            }
+        }
+        return ids;
+    }
+
+    void start() throws IOException {
+        start(() -> {}, () -> {});
+    }
+
     /** Starts the server and the plugin between the two steps, unless they run already. Closes both if anything fails. */
-    synchronized void start(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after)
+    void start(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after) throws IOException {
+        try {
+            startOnce(before, after);
+        } catch (IOException | RuntimeException | Error e) {
+            close();
+            throw e;
+        }
+    }
+
+    private synchronized void startOnce(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after)
             throws IOException {
-        if (isClosed) {
+        if (isClosing.get()) {
             throw new IllegalStateException(
                     "Node " + name + " is closed and cannot be started again: build another one");
         }
         if (isStarted) {
             return;
         }
+        before.run();
+        requireDataPort();
+        startServer();
+        plugin.start(server);
+        after.run();
+        isStarted = true;
+    }
+
+    /** Ratis binds the data port while it builds the server, but reports a failure only after it has started the groups. */
+    private void requireDataPort() throws IOException {
         try {
-            before.run();
-            startServer();
-            plugin.start(server);
-            after.run();
-            isStarted = true;
-        } finally {
-            if (!isStarted) {
-                close();
-            }
+            server.getDataStreamServerRpc().start();
+        } catch (IOException | UnresolvedAddressException e) {
+            RaftProperties properties = server.getProperties();
+            String host = Objects.requireNonNullElse(NettyConfigKeys.DataStream.host(properties), "all interfaces");
+            IOException named = new BindException("Cannot listen at the data port "
+                    + NettyConfigKeys.DataStream.port(properties) + " on " + host + ": " + Reasons.of(e)
+                    + ". Stop what uses the port, or choose another address of this machine");
+            named.initCause(e);
+            throw named;
         }
     }
 
@@ -125,39 +183,77 @@ final class OwnedServer {
         }
     }
 
-    /** Closes the plugin first, because a leader needs the server to hand over. Idempotent. */
-    synchronized void close() {
-        if (isClosed) {
+    /**
+     * Closes the plugin and the server. Waits for the application's groups without a limit, as Ratis does, because they
+     * may be writing their last snapshots. Everything else gets {@link #CLOSE_TIMEOUT}. Idempotent.
+     */
+    void close() {
+        if (!isClosing.compareAndSet(false, true)) {
+            // Some state machines close their server when they are closed, so the first call may be waiting for this
+            // one.
+            if (!isCalledByRatis()) {
+                var unused = awaitClosed(CLOSE_TIMEOUT);
+            }
             return;
         }
-        isClosed = true;
-        plugin.close();
-        CompletableFuture<Boolean> ended = new CompletableFuture<>();
-        Thread closer = new Thread(
-                () -> {
-                    closeServer();
-                    ended.complete(true);
-                },
-                name + "-close");
-        closer.setDaemon(true);
-        closer.start();
-        // Ratis may wait forever for a disk, or not at all if the caller is interrupted.
-        if (!ended.completeOnTimeout(false, SERVER_CLOSE_SECONDS, TimeUnit.SECONDS)
-                .join()) {
-            LOG.warn("{}: the Ratis server did not close within {} s", name, SERVER_CLOSE_SECONDS);
+        List<RaftServer.Division> awaited = closeInBackground();
+        long deadlineNanos = System.nanoTime() + CLOSE_TIMEOUT.toNanos();
+        while (!awaitClosed(CLOSE_POLL)) {
+            if (awaited.stream().anyMatch(OwnedServer::isStillClosing)
+                    && !Thread.currentThread().isInterrupted()) {
+                deadlineNanos = System.nanoTime() + CLOSE_TIMEOUT.toNanos();
+            } else if (System.nanoTime() - deadlineNanos >= 0) {
+                LOG.warn("{}: the Ratis server did not close within {} s", name, CLOSE_TIMEOUT.toSeconds());
+                closed.complete(null);
+            }
         }
     }
 
+    /**
+     * Waits for a running start, and closes the plugin first, because a leader needs the server to hand over.
+     *
+     * @return the groups that the caller can wait for
+     */
+    private synchronized List<RaftServer.Division> closeInBackground() {
+        plugin.close();
+        List<RaftServer.Division> awaited = isCalledByRatis()
+                ? List.of()
+                : applicationGroupIds().stream()
+                        .flatMap(id -> Stream.ofNullable(LocalServer.division(server, id)))
+                        .toList();
+        // On the caller's thread, an interrupt would make Ratis skip its waits.
+        Thread closer = new Thread(this::closeServer, name + "-close");
+        closer.setDaemon(true);
+        closer.start();
+        return awaited;
+    }
+
+    /** Returns true inside a callback of a state machine. Ratis cannot close that group before the callback returns. */
+    private static boolean isCalledByRatis() {
+        String ofRatis = RaftServer.class.getPackageName() + ".";
+        return StackWalker.getInstance()
+                .walk(frames -> frames.anyMatch(frame -> frame.getClassName().startsWith(ofRatis)));
+    }
+
+    private static boolean isStillClosing(RaftServer.Division division) {
+        return division.getInfo().getLifeCycleState() == LifeCycle.State.CLOSING;
+    }
+
+    /** Returns false after the timeout. Ignores an interrupt, and keeps it. */
+    private boolean awaitClosed(Duration timeout) {
+        return closed.thenApply(done -> true)
+                .completeOnTimeout(false, timeout.toNanos(), TimeUnit.NANOSECONDS)
+                .join();
+    }
+
     private void closeServer() {
-        // Ratis closes nothing of a server that was never started, although building the server has bound this port.
-        boolean wasStarted = server.getLifeCycleState() != LifeCycle.State.NEW;
         try {
+            UnstartedServerFix.prepareClose(server);
             CacheEvictionFix.close(server);
-            if (!wasStarted) {
-                server.getDataStreamServerRpc().close();
-            }
         } catch (IOException | RuntimeException e) {
             LOG.warn("{}: the server did not close cleanly", name, e);
+        } finally {
+            closed.complete(null);
         }
     }
 

@@ -92,7 +92,7 @@ public final class RaftHealth {
         }
         var excluded = exclusion.get();
         if (excluded.isPresent()) {
-            return found(excluded.get(), false);
+            return found(excluded.get(), excluded.get().code() == Code.FILE_GROUP_REMOVED);
         }
         Throwable failure = logFailure.get();
         if (failure != null) {

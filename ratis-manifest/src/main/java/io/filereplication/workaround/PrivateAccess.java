@@ -22,6 +22,7 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLogIndex;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
+import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -100,6 +101,11 @@ public final class PrivateAccess {
             field("RaftServerImpl", "snapshotInstallationHandler", Object.class),
             field("SnapshotInstallationHandler", "installSnapshotEnabled", boolean.class));
 
+    static final PrivateAccess SERVER_LIFE_CYCLE = new PrivateAccess(
+            "a server that was closed without a successful start leaves threads behind",
+            "end the process then",
+            field("RaftServerProxy", "lifeCycle", LifeCycle.class));
+
     private static final List<PrivateAccess> ALL = List.of(
             LISTENER_STAGING,
             LISTENER_ROLE,
@@ -111,7 +117,8 @@ public final class PrivateAccess {
             CLIENT_CHANNEL,
             ACCEPT_LOG,
             PEER_CHANNEL,
-            CACHE_EVICTION);
+            CACHE_EVICTION,
+            SERVER_LIFE_CYCLE);
 
     private final String consequence;
     private final String wayOut;

@@ -409,6 +409,12 @@ final class ParticipationTest {
 
         enrollment = null;
         restart(10);
+        assertThat(passes(Rpc.Type.VOTE))
+                .as("a file group in an application's server")
+                .isFalse();
+
+        isOfApplication = true;
+        restart(10);
         assertThat(passes(Rpc.Type.VOTE)).isTrue();
         assertThat(passes(Rpc.Type.EMPTY_VOTE)).isFalse();
         assertThat(node.removedBy()).isEmpty();

@@ -1,0 +1,78 @@
+package io.filereplication.plugin;
+
+import java.io.IOException;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.protocol.GroupListReply;
+import org.apache.ratis.protocol.GroupListRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.exceptions.GroupMismatchException;
+import org.apache.ratis.server.RaftServer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Implements {@link FileReplicationServer#asRaftServer}. It is a dynamic proxy, so that it also forwards the methods
+ * that a later version of Ratis adds to the interface. Thread-safe.
+ */
+final class ApplicationServer implements InvocationHandler {
+    private final OwnedServer owned;
+
+    private ApplicationServer(OwnedServer owned) {
+        this.owned = owned;
+    }
+
+    static RaftServer of(OwnedServer owned) {
+        return (RaftServer) Proxy.newProxyInstance(
+                RaftServer.class.getClassLoader(), new Class<?>[] {RaftServer.class}, new ApplicationServer(owned));
+    }
+
+    @Override
+    public @Nullable Object invoke(Object proxy, Method method, Object[] arguments) throws Throwable {
+        return switch (method.getName()) {
+            case "start" -> {
+                owned.start();
+                yield null;
+            }
+            case "close" -> {
+                owned.close();
+                yield null;
+            }
+            case "getGroupIds" -> owned.applicationGroupIds();
+            case "getGroups" -> groups();
+            case "getGroupList" -> list((GroupListRequest) arguments[0]);
+            case "getGroupListAsync" -> CompletableFuture.completedFuture(list((GroupListRequest) arguments[0]));
+            case "equals" -> proxy == arguments[0];
+            default -> forward(method, arguments);
+        };
+    }
+
+    private List<RaftGroup> groups() throws IOException {
+        List<RaftGroup> groups = new ArrayList<>();
+        for (RaftGroupId id : owned.applicationGroupIds()) {
+            try {
+                groups.add(owned.server.getDivision(id).getGroup());
+            } catch (GroupMismatchException e) {
+                // Another thread has just removed the group.
+            }
+        }
+        return groups;
+    }
+
+    private GroupListReply list(GroupListRequest request) {
+        return new GroupListReply(request, owned.applicationGroupIds());
+    }
+
+    private @Nullable Object forward(Method method, Object[] arguments) throws Throwable {
+        try {
+            return method.invoke(owned.server, arguments);
+        } catch (InvocationTargetException e) {
+            throw e.getTargetException();
+        }
+    }
+}

@@ -1,0 +1,223 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.Problem;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.client.RaftClientConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.SetConfigurationRequest;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The files outlive the removal of their group, and of the application's group. */
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
+class GroupRemovalTest {
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    @TempDir
+    Path directory;
+
+    private final List<FileReplicationServer> servers = new ArrayList<>();
+    private final RaftGroupId id = RaftGroupId.randomId();
+    private final RaftGroupId ofFiles = GroupBeside.idOf(id);
+    private EmbeddedMember member;
+    private RaftGroup group;
+
+    @BeforeEach
+    void createMember() throws IOException {
+        member = EmbeddedMember.of("n1", directory);
+        group = RaftGroup.valueOf(id, member.peer());
+    }
+
+    @AfterEach
+    void close() {
+        servers.forEach(FileReplicationServer::close);
+    }
+
+    private FileReplicationServer start(FileReplicationServer.Builder builder) throws IOException {
+        FileReplicationServer server = builder.build();
+        servers.add(server);
+        server.start();
+        return server;
+    }
+
+    private void put(FileReplicationServer server, String path) throws Exception {
+        await().atMost(TIMEOUT).until(() -> server.group(id).fullyCaughtUp());
+        server.files(id).put(FilePath.of(path), Files.writeString(directory.resolve("source"), path), Attributes.NONE);
+    }
+
+    private void assertHasFiles(FileReplicationServer server, String... paths) throws Exception {
+        put(server, "new");
+        for (String path : paths) {
+            assertThat(server.files(id).get(FilePath.of(path))).isNotNull();
+            assertThat(server.files(id).awaitLocal(FilePath.of(path), TIMEOUT)).succeedsWithin(TIMEOUT);
+        }
+    }
+
+    private static void add(FileReplicationServer server, RaftGroup added) throws IOException {
+        RaftServer raft = server.server();
+        var request = GroupManagementRequest.newAdd(ClientId.randomId(), raft.getId(), 1, added, false);
+        assertThat(raft.groupManagement(request).isSuccess()).isTrue();
+    }
+
+    private static void removeAndDelete(FileReplicationServer server, RaftGroupId removed) throws IOException {
+        RaftServer raft = server.server();
+        var request = GroupManagementRequest.newRemove(ClientId.randomId(), raft.getId(), 1, removed, true, false);
+        assertThat(raft.groupManagement(request).isSuccess()).isTrue();
+    }
+
+    private RaftClient client() {
+        RaftProperties properties = new RaftProperties();
+
+        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, TimeDuration.ONE_MINUTE);
+        return RaftClient.newBuilder()
+                .setRaftGroup(group)
+                .setProperties(properties)
+                .setRetryPolicy(RetryPolicies.noRetry())
+                .build();
+    }
+
+    private Path raftDirectory(String suffix) {
+        return member.raft().resolve(ofFiles.getUuid() + suffix);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, false, false", "false, true, false", "true, false, true"})
+    void aRemoteRemovalIsReportedAndUndoneByTheNextStart(boolean deletes, boolean renames, boolean ships)
+            throws Exception {
+        RaftProperties properties = member.properties();
+        RaftServerConfigKeys.setRemovedGroupsDir(
+                properties, directory.resolve("removed").toFile());
+        FileReplicationServer.Builder builder = member.builder(group).setProperties(properties);
+        if (ships) {
+            builder.configurePlugin(FileReplicationPlugin.Builder::shipSnapshots);
+        }
+        FileReplicationServer server = start(builder);
+        put(server, "a");
+
+        try (RaftClient client = client()) {
+            client.getGroupManagementApi(member.peer().getId()).remove(ofFiles, deletes, renames);
+        }
+
+        assertThat(server.group(id).raftProblem()).hasValueSatisfying(problem -> {
+            assertThat(problem.details().code()).isEqualTo(Problem.Code.FILE_GROUP_REMOVED);
+            assertThat(problem.needsRestart()).isTrue();
+        });
+        await().atMost(TIMEOUT).until(() -> !server.group(id).fullyCaughtUp());
+        assertThat(server.group(id).members().here().toString()).contains("file_group_removed");
+        assertThatThrownBy(() -> add(server, RaftGroup.valueOf(ofFiles, member.peer())))
+                .hasStackTraceContaining("restart this server");
+        server.close();
+        assertThat(raftDirectory("")).doesNotExist();
+        assertHasFiles(start(builder), "a");
+    }
+
+    @Test
+    void theFilesReturnWithTheApplicationsGroupAfterBothWereRemoved() throws Exception {
+        FileReplicationServer server = start(member.builder(group));
+        put(server, "a");
+
+        removeAndDelete(server, ofFiles);
+        removeAndDelete(server, id);
+        add(server, group);
+
+        assertHasFiles(server, "a");
+    }
+
+    @Test
+    void aDirectoryThatCannotBeMovedIsNotDeleted() throws Exception {
+        FileReplicationServer server = start(member.builder(group));
+        put(server, "a");
+        Files.createDirectories(raftDirectory(".removed").resolve("obstacle"));
+
+        assertThatThrownBy(() -> removeAndDelete(server, ofFiles)).hasStackTraceContaining("must stay");
+
+        server.close();
+        assertHasFiles(start(member.builder(group)), "a");
+        assertThat(raftDirectory(".removed")).doesNotExist();
+    }
+
+    /** The log of the server that returns still lists it as a voter of the file group, so the server campaigns. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @Tag("slow")
+    void theFilesReturnToAServerThatHadLeftWithoutWaiting(boolean restarts) throws Exception {
+        List<EmbeddedMember> members =
+                List.of(member, EmbeddedMember.of("n2", directory), EmbeddedMember.of("n3", directory));
+        List<RaftPeer> peers = members.stream().map(EmbeddedMember::peer).toList();
+        group = RaftGroup.valueOf(id, peers);
+        for (EmbeddedMember each : members) {
+            start(each.builder(group));
+        }
+        for (FileReplicationServer each : servers) {
+            put(each, "a");
+        }
+        FileReplicationServer leaving = servers.get(0);
+        FileReplicationServer staying = servers.get(1);
+
+        removeAndDelete(leaving, id);
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThat(leaving.server().getGroupIds()).isEmpty());
+        setMembers(peers.subList(1, 3));
+        staying.group(id).awaitRemoved(member.peer().getId(), TIMEOUT);
+        put(staying, "b");
+
+        if (restarts) {
+            leaving.close();
+        } else {
+            add(leaving, RaftGroup.valueOf(id));
+        }
+        FileReplicationServer returned = restarts ? start(member.builder(RaftGroup.valueOf(id))) : leaving;
+        await().atMost(TIMEOUT).ignoreExceptions().until(() -> hasCampaigned(returned));
+        setMembers(peers);
+
+        assertHasFiles(returned, "a", "b");
+    }
+
+    /** Tries the two servers that stay, until one leads. A client would fail at the server that has left. */
+    private void setMembers(List<RaftPeer> peers) {
+        await().atMost(TIMEOUT)
+                .until(() -> setMembers(servers.get(1).server(), peers)
+                        || setMembers(servers.get(2).server(), peers));
+    }
+
+    private boolean setMembers(RaftServer server, List<RaftPeer> peers) throws IOException {
+        var request = new SetConfigurationRequest(ClientId.randomId(), server.getId(), id, 1, peers);
+        return server.setConfiguration(request).isSuccess();
+    }
+
+    /** A member reports that it has no leader only after several election timeouts. */
+    private boolean hasCampaigned(FileReplicationServer server) {
+        Problem.Code code =
+                server.group(id).raftProblem().orElseThrow().details().code();
+        return code == Problem.Code.NO_LEADER || code == Problem.Code.RAFT_STOPPED;
+    }
+}
