@@ -6,6 +6,7 @@ import static org.apache.ratis.conf.ConfUtils.setSizeInBytes;
 import static org.apache.ratis.conf.ConfUtils.setTimeDuration;
 
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.setup.ServerPorts;
 import io.filereplication.store.Store;
 import io.filereplication.trash.TrashLimits;
 import java.util.OptionalLong;
@@ -36,7 +37,7 @@ public interface FileReplicationConfigKeys {
     String PREFIX = "file.replication";
 
     /** Lets a node listen beyond loopback without mutual TLS. By default, such a node uses TLS from the secret. */
-    String INSECURE_NETWORK_KEY = PREFIX + ".insecure.network";
+    String INSECURE_NETWORK_KEY = ServerPorts.INSECURE_NETWORK_KEY;
 
     boolean INSECURE_NETWORK_DEFAULT = false;
 

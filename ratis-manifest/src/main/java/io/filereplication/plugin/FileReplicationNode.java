@@ -386,7 +386,9 @@ public final class FileReplicationNode implements AutoCloseable {
             known.forEach(PeerAddresses::requireComplete);
             RaftPeer listening = ServerPorts.listening(self, properties);
             PeerAddresses.requireKnownHosts(listening);
-            boolean usesSecretTls = hasSecretTls || NodeChecks.needsSecretTls(listening, properties, parameters);
+            boolean isTrusted = FileReplicationConfigKeys.insecureNetwork(properties, ignored -> {});
+            boolean usesSecretTls =
+                    hasSecretTls || ServerPorts.needsSecretTls(listening, properties, parameters, isTrusted);
             RaftProperties settings = serverProperties(listening, raft);
             ServerPorts.requireFree(listening, settings, parameters);
             RaftDirectories.requireNoForeignGroup(raft, members.getGroupId(), settings);
@@ -457,8 +459,6 @@ public final class FileReplicationNode implements AutoCloseable {
         /** Returns the user's properties, plus defaults that a node needs. */
         private RaftProperties serverProperties(RaftPeer listening, Path raft) {
             RaftProperties settings = OwnedServer.ownProperties(properties);
-            NodeChecks.dataStream(settings);
-            NodeChecks.confirmedEntries(settings);
             RaftDirectories.requireOnly(settings, raft);
             RaftServerConfigKeys.setStorageDir(settings, List.of(raft.toFile()));
             InetSocketAddress address = NetUtils.createSocketAddr(listening.getAddress());

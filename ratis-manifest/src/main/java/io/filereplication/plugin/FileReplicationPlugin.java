@@ -12,8 +12,14 @@ import io.filereplication.membership.Participation;
 import io.filereplication.membership.Standing;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.setup.EarlierStarts;
+import io.filereplication.setup.Hooks;
 import io.filereplication.setup.PeerAddresses;
+import io.filereplication.setup.Rules;
 import io.filereplication.setup.ServerPorts;
+import io.filereplication.setup.ServerSettings;
+import io.filereplication.setup.TlsFiles;
+import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.shipping.ShippedStateMachine;
 import io.filereplication.shipping.SnapshotGate;
 import io.filereplication.snapshot.SnapshotDownload;
@@ -28,7 +34,6 @@ import io.filereplication.workaround.InstalledSnapshotFix;
 import io.filereplication.workaround.LeavingLeaderFix;
 import io.filereplication.workaround.NativeTlsFallback;
 import io.filereplication.workaround.RaftInterceptors;
-import io.filereplication.workaround.SnapshotChunkFix;
 import io.filereplication.workaround.StaleMatchIndexFix;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -37,7 +42,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
-import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
@@ -87,7 +91,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     private final Parameters parameters;
     private final SnapshotShipping shipping;
     private final OnDemandShipping onDemand;
-    private final SetupCheck setup;
+    private final ServerInspection setup;
 
     private FileReplicationPlugin(
             GroupTable groups,
@@ -95,7 +99,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             Parameters parameters,
             SnapshotShipping shipping,
             OnDemandShipping onDemand,
-            SetupCheck setup) {
+            ServerInspection setup) {
         this.setup = setup;
         this.groups = groups;
         this.shared = shared;
@@ -285,20 +289,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         setup.check(server);
         RaftPeer listening = ServerPorts.listening(server);
         List<String> exposed = ServerPorts.exposed(listening, server.getProperties(), parameters);
-        if (groups.serverStarted(server, !exposed.isEmpty())) {
-            warnOf(exposed, server);
-        }
-    }
-
-    private static void warnOf(List<String> exposed, RaftServer server) {
-        if (!exposed.isEmpty() && !NodeChecks.isNetworkTrusted(server.getProperties())) {
-            LOG.warn(
-                    "{}: listens at {} without mutual TLS: files are sent unencrypted, and Raft's own ports are open to anybody. "
-                            + "Call tlsFromSecret() on the plugin's builder, set TlsConf in the Parameters, or set {} if the network is trusted",
-                    server.getId(),
-                    exposed,
-                    FileReplicationConfigKeys.INSECURE_NETWORK_KEY);
-        }
+        groups.serverStarted(server, !exposed.isEmpty());
     }
 
     /**
@@ -558,31 +549,13 @@ public final class FileReplicationPlugin implements AutoCloseable {
             Parameters installedIn = given("the server's parameters: setParameters", parameters);
             ClusterSecrets ofNode = given("a secret: setSecrets(ClusterSecrets.fromFile(...))", secrets)
                     .forNode(self);
-            NodeChecks.bouncyCastle();
-            NodeChecks.dataStream(same);
-            NodeChecks.confirmedEntries(same);
-            ServerPorts.requireDistinct(same, installedIn);
-            if (!NodeChecks.transport(same, installedIn)) {
-                LOG.warn(
-                        "{}: {} is {}: a follower may confirm log entries that it does not have. Stop all members, leave the"
-                                + " setting out, and start them again",
-                        self,
-                        RaftConfigKeys.Rpc.TYPE_KEY,
-                        same.get(RaftConfigKeys.Rpc.TYPE_KEY));
-            }
+            Rules.apply(new ServerSettings(same, installedIn, shipsSnapshots, hasSecretTls))
+                    .log(self);
             if (shipsSnapshots) {
-                NodeChecks.shipsSnapshots(same, installedIn);
+                OwnTransfer.switchOffRatis(same);
             }
-            for (String key : NodeChecks.durableLog(same)) {
-                LOG.warn(
-                        "{}: {} is switched off, because a power loss could destroy acknowledged changes: leave the setting out",
-                        self,
-                        key);
-            }
-            SnapshotChunkFix.fitIntoMessage(same, line -> LOG.info("{}: {}", self, line));
             RaftProperties ofServer = new RaftProperties(same);
             if (hasSecretTls) {
-                NodeChecks.secretTls(same, installedIn);
                 SecretTls tls = SecretTls.ofNode(ofNode, clusterName);
                 tls.installIn(installedIn);
                 LOG.info("{}: uses {}", self, tls);
@@ -608,14 +581,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     shared, server, serving, new SnapshotReport(shipping, onDemand, mismatch), followsMembers));
             AddressBook addresses = new AddressBook(dataStreamAddresses, shared::requestAddress);
             addresses.installIn(installedIn);
-            SetupCheck setup = new SetupCheck(
-                    RaftPeerId.valueOf(self.value()),
-                    ofServer,
-                    installedIn,
-                    addresses,
-                    shipsSnapshots,
-                    opened,
-                    id -> onDemand.state(id) != null);
+            EarlierStarts earlier = new EarlierStarts(self, ofServer);
             try {
                 for (GroupSettings settings : groups) {
                     opened.add(settings, enrollment);
@@ -623,11 +589,14 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 for (GroupSettings settings : groupsBeside) {
                     opened.addBeside(settings);
                 }
-                setup.install(
+                Hooks hooks = Hooks.install(
+                        installedIn,
                         serving,
                         shipping.noteUseOf(new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
                                 interceptors(opened, addresses, shipping, onDemand, mismatch))));
+                ServerInspection setup = new ServerInspection(
+                        shared, hooks, earlier, shipsSnapshots, opened, id -> onDemand.state(id) != null);
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
             } catch (Throwable e) {
                 opened.close();

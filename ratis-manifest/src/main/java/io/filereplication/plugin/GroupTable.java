@@ -8,7 +8,9 @@ import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.recovery.Survivor;
+import io.filereplication.setup.GroupStorage;
 import io.filereplication.setup.RaftDirectories;
+import io.filereplication.setup.Rules;
 import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.LeftOverGroup;
 import java.io.File;
@@ -113,9 +115,8 @@ final class GroupTable {
             throws StorageException {
         RaftGroupId id = settings.group();
         Path root = settings.storageRoot().toAbsolutePath().normalize();
-        for (Path raftDirectory : RaftDirectories.of(shared.properties)) {
-            RaftDirectories.requireApart(root, raftDirectory);
-        }
+        Rules.apply(new GroupStorage(root, isEmpty(), shared.properties, shared.parameters))
+                .log(shared.self);
         awaitClosed(id);
         reserve(id, root);
         GroupParts opened;
@@ -145,6 +146,10 @@ final class GroupTable {
         if (isStarted) {
             opened.lifecycle.start();
         }
+    }
+
+    private synchronized boolean isEmpty() {
+        return open.isEmpty();
     }
 
     private void finishRecovery(GroupSettings settings) throws StorageException {
@@ -308,22 +313,20 @@ final class GroupTable {
     /**
      * Tells all groups about the server. A group begins when the server serves it.
      *
-     * @return false if the groups already knew the server
      * @throws IllegalStateException after {@link #close()}, or if another server was started before
      */
-    boolean serverStarted(RaftServer started, boolean isExposed) {
+    void serverStarted(RaftServer started, boolean isExposed) {
         List<ReplicatedGroup> all;
         synchronized (this) {
             if (closed) {
                 throw new IllegalStateException("The plugin is closed and cannot be started again: build another one");
             }
             if (!server.onStarted(started, isExposed)) {
-                return false;
+                return;
             }
             all = List.copyOf(open.values());
         }
         all.forEach(group -> group.parts().lifecycle.start());
-        return true;
     }
 
     /** Takes the file group beside an application's group off the server, and closes it. Its directories stay. */

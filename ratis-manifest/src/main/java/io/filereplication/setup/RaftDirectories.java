@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -29,14 +30,12 @@ public final class RaftDirectories {
                 .toList();
     }
 
-    /** Checks that the files and the Raft log are not inside one another, because each side removes files that it does not know. */
-    public static void requireApart(Path storageRoot, Path raftDirectory) {
-        Path storage = storageRoot.toAbsolutePath().normalize();
-        Path raft = raftDirectory.toAbsolutePath().normalize();
-        if (storage.startsWith(raft) || raft.startsWith(storage)) {
-            throw new IllegalArgumentException("The storage root " + storage + " and the Raft directory " + raft
-                    + " must not be inside one another: give each a directory of its own");
-        }
+    /** The files and directories in the storage directories. Each group has one directory. */
+    static List<File> entries(RaftProperties properties) {
+        return of(properties).stream()
+                .flatMap(directory -> Stream.ofNullable(directory.toFile().listFiles()))
+                .flatMap(Stream::of)
+                .toList();
     }
 
     /** Checks that the properties do not name another Raft directory than {@code raft}, which this node will use. */

@@ -27,6 +27,9 @@ import org.jspecify.annotations.Nullable;
 
 /** The ports that a Ratis server opens, with their transport and their TLS. */
 public final class ServerPorts {
+    /** The setting that says that the network is trusted. */
+    public static final String INSECURE_NETWORK_KEY = "file.replication.insecure.network";
+
     private ServerPorts() {}
 
     /** Returns true if members talk over gRPC, also with an application's own RPC type. Only there can interceptors reply for Ratis. */
@@ -77,6 +80,25 @@ public final class ServerPorts {
                 .filter(port -> port.tls() == null || !port.tls().isMutualTls())
                 .map(Port::address)
                 .toList();
+    }
+
+    /**
+     * Returns true if a port beyond loopback would be unprotected without TLS from the secret. The HMAC does not encrypt, and does not
+     * protect Raft's own messages.
+     *
+     * @param listening see {@link #listening}
+     * @throws IllegalArgumentException if the node has TLS settings of its own that leave such a port unprotected
+     */
+    public static boolean needsSecretTls(
+            RaftPeer listening, RaftProperties properties, Parameters parameters, boolean isNetworkTrusted) {
+        List<String> exposed = isNetworkTrusted ? List.of() : exposed(listening, properties, parameters);
+        if (!exposed.isEmpty() && TlsFiles.configurations(parameters).findAny().isPresent()) {
+            throw new IllegalArgumentException("Node " + listening.getId() + " would listen at " + exposed.get(0)
+                    + " without mutual TLS: set a mutual TlsConf for gRPC and for the data stream in the Parameters, or none"
+                    + " for TLS from the secret, or set " + INSECURE_NETWORK_KEY
+                    + " if the network is trusted");
+        }
+        return !exposed.isEmpty();
     }
 
     /** A port that a server listens on. */

@@ -12,6 +12,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.OpenFile;
+import io.filereplication.setup.ServerPorts;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import io.micrometer.core.instrument.Gauge;
@@ -310,8 +311,15 @@ class FileReplicationNodeTest {
                 .withMessageContaining(RaftConfigKeys.Rpc.TYPE_KEY)
                 .withMessageContaining("set it to GRPC");
 
-        Files.createDirectories(
-                directory.resolve("raft").resolve(groupId.getUuid().toString()));
+        try (FileReplicationNode node = builder().build()) {
+            node.start();
+            node.files().awaitCurrent().get(1, TimeUnit.MINUTES);
+        }
+        builder()
+                .setProperties(properties)
+                .setStorageRoot(directory.resolve("new-disk"))
+                .build()
+                .close();
         builder().setProperties(properties).build().close();
     }
 
@@ -334,15 +342,16 @@ class FileReplicationNodeTest {
         GrpcConfigKeys.Admin.setPort(admin, 1);
         RaftProperties client = new RaftProperties();
         GrpcConfigKeys.Client.setPort(client, 1);
-        RaftProperties trusted = new RaftProperties();
-        FileReplicationConfigKeys.setInsecureNetwork(trusted, true);
         Parameters none = new Parameters();
 
-        assertThat(NodeChecks.needsSecretTls(open, new RaftProperties(), none)).isTrue();
-        assertThat(NodeChecks.needsSecretTls(self, admin, none)).isTrue();
-        assertThat(NodeChecks.needsSecretTls(self, client, none)).isTrue();
-        assertThat(NodeChecks.needsSecretTls(open, trusted, none)).isFalse();
-        assertThat(NodeChecks.needsSecretTls(self, new RaftProperties(), none)).isFalse();
+        assertThat(ServerPorts.needsSecretTls(open, new RaftProperties(), none, false))
+                .isTrue();
+        assertThat(ServerPorts.needsSecretTls(self, admin, none, false)).isTrue();
+        assertThat(ServerPorts.needsSecretTls(self, client, none, false)).isTrue();
+        assertThat(ServerPorts.needsSecretTls(open, new RaftProperties(), none, true))
+                .isFalse();
+        assertThat(ServerPorts.needsSecretTls(self, new RaftProperties(), none, false))
+                .isFalse();
     }
 
     @Test

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Checkpoints;
 import io.filereplication.SnapshotId;
+import io.filereplication.stream.AddressBook;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.ByteArrayOutputStream;
@@ -21,12 +22,14 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import javax.net.ssl.KeyManager;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcFactory;
+import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.ClientId;
@@ -38,6 +41,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.rpc.RpcFactory;
 import org.apache.ratis.rpc.RpcType;
+import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -54,6 +58,8 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** One server of a group of two, set up as docs/snapshots.md says, except for one mistake. The other member never runs. */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
@@ -70,6 +76,7 @@ class SetupCheckTest {
     private RaftPeer self = peer("n1");
     private RaftPeer other = peer("n2");
     private Consumer<FileReplicationPlugin.Builder> pluginChange = builder -> {};
+    private Runnable afterBuild = () -> {};
     private boolean shipsSnapshots = true;
     private Parameters parameters;
     private FileReplicationPlugin plugin;
@@ -153,12 +160,24 @@ class SetupCheckTest {
         RaftServer server = builder.build();
         opened.add(server);
         server.start();
+        afterBuild.run();
         plugin.start(server);
         return server;
     }
 
     private RaftServer start() throws Exception {
         return start(server -> {});
+    }
+
+    private void runWithoutThePlugin() throws IOException {
+        try (RaftServer stock = RaftServer.newBuilder()
+                .setServerId(self.getId())
+                .setGroup(RaftGroup.valueOf(GROUP, self, other))
+                .setProperties(properties)
+                .setStateMachine(new BaseStateMachine())
+                .build()) {
+            stock.start();
+        }
     }
 
     private void assertRejected(Consumer<RaftServer.Builder> mistake, String... words) {
@@ -248,26 +267,54 @@ class SetupCheckTest {
     }
 
     @Test
-    void warnsOfSnapshotChunksThatNoMessageHolds() throws Exception {
+    void rejectsNettyOnAnExistingServerUnlessThePluginHasRunThere() throws Exception {
         shipsSnapshots = false;
-        properties.set(GrpcConfigKeys.MESSAGE_SIZE_MAX_KEY, "8MB");
         addFilesBeside();
+        RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
+        NettyConfigKeys.Server.setHost(properties, "127.0.0.1");
+        NettyConfigKeys.Server.setPort(properties, port(self.getAddress()));
+        runWithoutThePlugin();
 
+        for (int attempt = 0; attempt < 2; attempt++) {
+            assertRejected(this::withRegistry, "raft.rpc.type is 'NETTY'", "GRPC", "FileReplicationNode beside");
+        }
+
+        RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.GRPC);
         start(this::withRegistry);
-
-        assertThat(logged())
-                .contains("WARN", "snapshot.chunk.size.max does not fit", "raise raft.grpc.message.size.max");
+        stop();
+        RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
+        start(this::withRegistry);
     }
 
     @Test
-    void warnsThatTheFileGroupGetsNoSnapshots() throws Exception {
-        shipsSnapshots = false;
-        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
-        addFilesBeside();
+    void warnsThatTheTlsOfGrpcDoesNotCoverTheFiles() throws Exception {
+        // The server has read its settings by then, so it really listens only on loopback.
+        afterBuild = () -> {
+            GrpcConfigKeys.TLS.setConf(parameters, new GrpcTlsConfig((KeyManager) null, null, true));
+            GrpcConfigKeys.Server.setHost(properties, "0.0.0.0");
+            NettyConfigKeys.DataStream.setHost(properties, "0.0.0.0");
+        };
 
-        start(this::withRegistry);
+        start();
 
-        assertThat(logged()).contains("WARN", "install.snapshot.enabled is false", "shipSnapshots()");
+        assertThat(logged())
+                .contains("WARN", "files are sent unencrypted", "NettyConfigKeys.DataStream.Server")
+                .doesNotContain("tlsFromSecret", "open to anybody");
+    }
+
+    /** A reverse lookup would give "localhost". A server that is no member yet describes itself in another way. */
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void reportsTheIpAddressOfItsSettingsAndNotItsName(boolean isMember) throws Exception {
+        String address = self.getDataStreamAddress();
+        self = at(self, "");
+        start(server -> server.setGroup(RaftGroup.valueOf(GROUP, isMember ? List.of(self, other) : List.of())));
+
+        String reported = await().atMost(Duration.ofMinutes(1))
+                .ignoreExceptions()
+                .until(() -> AddressBook.in(parameters).resolve(self).get(), any -> true);
+
+        assertThat(reported).isEqualTo(address);
     }
 
     @Test
@@ -332,14 +379,7 @@ class SetupCheckTest {
     void acceptsAnOlderGroupWithoutAddressesThatSwitchesThePluginOn() throws Exception {
         self = at(self, "");
         other = at(other, "");
-        try (RaftServer stock = RaftServer.newBuilder()
-                .setServerId(self.getId())
-                .setGroup(RaftGroup.valueOf(GROUP, self, other))
-                .setProperties(properties)
-                .setStateMachine(new BaseStateMachine())
-                .build()) {
-            stock.start();
-        }
+        runWithoutThePlugin();
 
         start();
 

@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
 import java.io.File;
 import java.io.IOException;
@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  * Checks the PEM files of TLS configurations. Ratis reads them while it builds the server. There a wrong file fails five times,
  * with a message that names no reason. A key that does not fit its certificate fails at the first connection.
  */
-final class TlsFiles {
+public final class TlsFiles {
     private static final String KEY = "The TLS key (node.tls.key of a stand-alone node) ";
     private static final String CERTIFICATE = "The TLS certificate (node.tls.certificate of a stand-alone node) ";
     private static final String TRUST = "The file of trusted certificates (node.tls.trust of a stand-alone node) ";
@@ -51,7 +51,7 @@ final class TlsFiles {
      *
      * @throws IllegalArgumentException if Ratis cannot use a file; the message names the file and the way out
      */
-    static void check(Parameters parameters, Consumer<String> warnings) {
+    public static void check(Parameters parameters, Consumer<String> warnings) {
         Set<List<File>> checked = new HashSet<>();
         configurations(parameters).forEach(conf -> {
             File trust = trust(conf);

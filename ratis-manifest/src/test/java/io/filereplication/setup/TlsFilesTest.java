@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;

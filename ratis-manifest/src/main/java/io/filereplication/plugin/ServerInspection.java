@@ -1,0 +1,236 @@
+package io.filereplication.plugin;
+
+import static io.filereplication.plugin.LocalServer.division;
+
+import io.filereplication.ids.RaftIds;
+import io.filereplication.setup.BuiltServer;
+import io.filereplication.setup.EarlierStarts;
+import io.filereplication.setup.Findings;
+import io.filereplication.setup.ForeignStateMachine;
+import io.filereplication.setup.ForeignStateMachine.Need;
+import io.filereplication.setup.GroupAddresses;
+import io.filereplication.setup.Hooks;
+import io.filereplication.setup.Rules;
+import io.filereplication.setup.ServerPorts;
+import io.filereplication.shipping.OwnTransfer;
+import io.filereplication.stream.AddressBook;
+import io.filereplication.workaround.InitialPeers;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.statemachine.StateMachine;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Collects the facts about a started server for the {@link Rules}, and decides whether a mistake fails the start.
+ *
+ * <p>A mistake fails the first start of a group with the plugin. A group that has run before, or has one member, only
+ * logs an error, because a deployed program must start again. Thread-safe.
+ */
+final class ServerInspection {
+    private final SharedParts node;
+    private final Hooks hooks;
+    private final EarlierStarts earlier;
+    private final AddressBook addresses;
+    private final boolean shipsSnapshots;
+    private final GroupTable fileGroups;
+    private final Predicate<RaftGroupId> isOnDemand;
+
+    /** The state machines that the plugin's registry has returned before the start. */
+    private final Map<RaftGroupId, Registered> registered = new ConcurrentHashMap<>();
+
+    /** {@code own} is null for a group that the application does not have any more. */
+    private record Registered(@Nullable StateMachine own, StateMachine returned) {
+        /** Returns false if the server got the application's state machine instead of the wrapper. */
+        boolean isUsedBy(RaftServer.Division division) {
+            return own == returned || division.getStateMachine() != own;
+        }
+    }
+
+    private volatile boolean hasRegistry;
+    private volatile @Nullable RaftServer accepted;
+
+    ServerInspection(
+            SharedParts node,
+            Hooks hooks,
+            EarlierStarts earlier,
+            boolean shipsSnapshots,
+            GroupTable fileGroups,
+            Predicate<RaftGroupId> isOnDemand) {
+        this.node = node;
+        this.hooks = hooks;
+        this.earlier = earlier;
+        this.addresses = AddressBook.in(node.parameters);
+        this.shipsSnapshots = shipsSnapshots;
+        this.fileGroups = fileGroups;
+        this.isOnDemand = isOnDemand;
+    }
+
+    void onRegistryCreated() {
+        hasRegistry = true;
+    }
+
+    /** Notes that the registry returns a state machine for {@code own}. Checks a group that comes after the start, and only logs. */
+    void onRegistered(RaftGroupId group, @Nullable StateMachine own, StateMachine returned) {
+        RaftServer server = accepted;
+        if (server == null) {
+            registered.put(group, new Registered(own, returned));
+            return;
+        }
+        // The server has the group only after the registry has returned.
+        Executor ownThread = check -> {
+            Thread checker = new Thread(check, server.getId() + "-" + group + "-check");
+            checker.setDaemon(true);
+            checker.start();
+        };
+        CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS, ownThread).execute(() -> {
+            Findings findings = new Findings();
+            checkGroup(server, group, new Registered(own, returned), findings);
+            findings.log(node.self);
+        });
+    }
+
+    /**
+     * Checks the server and its groups, and adds the addresses of the groups that the application has passed to the address book. Does
+     * nothing after a server has passed.
+     *
+     * @throws IllegalArgumentException with all mistakes, if a new group has one
+     */
+    void check(RaftServer server) {
+        if (accepted != null) {
+            return;
+        }
+        for (RaftGroupId own : fileGroups.withFilesBeside()) {
+            GroupParts files = fileGroups.find(GroupBeside.idOf(own));
+            if (files != null) {
+                files.raft.beside().ifPresent(beside -> beside.checkInitialPeers(server));
+            }
+        }
+        Findings findings = checkServer(server);
+        boolean hasServerMistake = findings.hasMistake();
+        boolean rejects = false;
+        // The server calls the registry in the background.
+        server.getGroupIds().forEach(group -> division(server, group));
+        List<RaftGroupId> newGroups = new ArrayList<>();
+        for (RaftGroupId group : server.getGroupIds()) {
+            Findings ofGroup = new Findings();
+            if (checkGroup(server, group, registered.get(group), ofGroup)) {
+                newGroups.add(group);
+                rejects |= hasServerMistake || ofGroup.hasMistake();
+            }
+            rejects |= hasOtherStateMachine(server, group);
+            findings.addAll(ofGroup);
+        }
+        for (RaftGroupId own : fileGroups.withFilesBeside()) {
+            rejects |= checkBeside(server, own, hasServerMistake, findings);
+        }
+        if (rejects) {
+            newGroups.forEach(group -> earlier.setRejected(group, true));
+            throw findings.rejection();
+        }
+        server.getGroupIds().forEach(group -> earlier.setRejected(group, false));
+        findings.log(node.self);
+        accepted = server;
+        registered.clear();
+    }
+
+    private Findings checkServer(RaftServer server) {
+        boolean isNetworkTrusted = FileReplicationConfigKeys.insecureNetwork(server.getProperties(), ignored -> {});
+        try {
+            return Rules.apply(new BuiltServer(
+                    server,
+                    RaftIds.peerId(node.self),
+                    node.properties,
+                    hooks,
+                    shipsSnapshots,
+                    hasRegistry,
+                    isNetworkTrusted));
+        } catch (IllegalArgumentException e) {
+            server.getGroupIds().forEach(group -> earlier.setRejected(group, !earlier.hasRun(group)));
+            throw e;
+        }
+    }
+
+    /** Returns true if the server has given a file group to another state machine. Such a group has never worked. */
+    private boolean hasOtherStateMachine(RaftServer server, RaftGroupId id) {
+        GroupParts files = fileGroups.find(id);
+        RaftServer.Division division = division(server, id);
+        return files != null
+                && files.hasStateMachine()
+                && division != null
+                && !registered.containsKey(id)
+                && !files.stateMachine().getServer().isDone()
+                && !files.stateMachine().equals(division.getStateMachine());
+    }
+
+    /** Checks the application's group, whose members a new file group will get. Returns true if a mistake must fail the start. */
+    private boolean checkBeside(RaftServer server, RaftGroupId own, boolean hasServerMistake, Findings findings) {
+        RaftServer.Division division = division(server, own);
+        if (division == null ? !hasRegistry : !registered.containsKey(own)) {
+            findings.addAll(Rules.apply(new ForeignStateMachine(own, Need.FILES_BESIDE, false)));
+            return true;
+        }
+        if (division == null) {
+            return false;
+        }
+        addresses.addDefaults(InitialPeers.of(division));
+        GroupParts files = fileGroups.find(GroupBeside.idOf(own));
+        if (files == null
+                || division(server, GroupBeside.idOf(own)) != null
+                || division.getGroup().getPeers().size() == 1) {
+            return false;
+        }
+        Findings ofGroup = checkAddresses(server, division.getGroup(), files);
+        findings.addAll(ofGroup);
+        return hasServerMistake || ofGroup.hasMistake();
+    }
+
+    /** Returns true if a mistake must fail the start: the group needs the plugin, has other members, and has never run with it. */
+    private boolean checkGroup(RaftServer server, RaftGroupId id, @Nullable Registered machine, Findings findings) {
+        GroupParts files = fileGroups.find(id);
+        RaftServer.Division division = division(server, id);
+        if (division == null || (files == null && !shipsSnapshots) || (machine != null && machine.own() == null)) {
+            return false;
+        }
+        addresses.addDefaults(InitialPeers.of(division));
+        RaftGroup group = division.getGroup();
+        boolean isRegistered = machine != null && machine.isUsedBy(division);
+        boolean needsManifest = files != null && files.hasStateMachine();
+        boolean isWrapped = machine != null && isRegistered && machine.own() != machine.returned();
+        boolean hasCheckpoints = isOnDemand.test(id);
+        boolean hasOwnTransfer =
+                !isWrapped && OwnTransfer.isInCharge(division.getStateMachine(), server.getProperties());
+        boolean needsWrapper = shipsSnapshots && !hasCheckpoints && !hasOwnTransfer;
+        if (!isRegistered && (needsManifest || needsWrapper)) {
+            Need need = needsManifest ? Need.MANIFEST : Need.SNAPSHOTS;
+            findings.addAll(Rules.apply(new ForeignStateMachine(id, need, machine == null && !registered.isEmpty())));
+        }
+        if (group.getPeers().size() > 1) {
+            findings.addAll(checkAddresses(server, group, files));
+        }
+        boolean hasRun =
+                (files == null && (isWrapped || hasCheckpoints)) ? earlier.hasShippedSnapshots(id) : earlier.hasRun(id);
+        boolean isNew = earlier.covers(server) && !hasRun;
+        return isNew && group.getPeers().size() != 1 && (files != null || needsWrapper || hasCheckpoints);
+    }
+
+    /** The addresses in the settings of {@code files} take precedence over those in the group's configuration. */
+    private Findings checkAddresses(RaftServer server, RaftGroup group, @Nullable GroupParts files) {
+        List<RaftPeer> members = group.getPeers().stream()
+                .map(peer -> files == null ? peer : files.raft.members.where(peer))
+                .toList();
+        boolean canDiscover = ServerPorts.isOnGrpc(node.properties, node.parameters);
+        boolean isBeside = files != null && files.raft.beside().isPresent();
+        return Rules.apply(new GroupAddresses(
+                server, group.getGroupId(), members, addresses, canDiscover, files != null, isBeside));
+    }
+}

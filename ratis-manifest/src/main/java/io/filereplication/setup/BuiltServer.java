@@ -1,0 +1,132 @@
+package io.filereplication.setup;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.RaftServerConfigKeys.Log.Appender;
+
+/**
+ * A started server and the plugin that it was meant for, and their {@link Rules}. A server that breaks one works until
+ * a member needs a file or a snapshot, which may be weeks later.
+ *
+ * @param self the plugin's id
+ * @param properties the plugin's copy
+ * @param hasRegistry true if the application has requested the plugin's registry
+ */
+public record BuiltServer(
+        RaftServer server,
+        RaftPeerId self,
+        RaftProperties properties,
+        Hooks hooks,
+        boolean shipsSnapshots,
+        boolean hasRegistry,
+        boolean isNetworkTrusted)
+        implements Rules.Facts {
+    /** The settings that the plugin relies on, with Ratis's defaults. */
+    private static final Map<String, Boolean> SHARED_SETTINGS = Map.of(
+            Appender.INSTALL_SNAPSHOT_ENABLED_KEY, true,
+            RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, true,
+            RaftServerConfigKeys.Log.ASYNC_FLUSH_ENABLED_KEY, false,
+            RaftServerConfigKeys.Log.UNSAFE_FLUSH_ENABLED_KEY, false,
+            RaftServerConfigKeys.Log.USE_MEMORY_KEY, false);
+
+    private static final String SAME_PROPERTIES =
+            "pass the same RaftProperties to setProperties of the plugin and of the"
+                    + " server, and do not copy them before the plugin is built";
+
+    void hasDataStream() {
+        if (server.getDataStreamServerRpc().getInetSocketAddress() == null) {
+            throw new IllegalArgumentException("The server has no data stream, because its "
+                    + RaftConfigKeys.DataStream.TYPE_KEY + " is not the plugin's: " + SAME_PROPERTIES);
+        }
+    }
+
+    void hasSameId(Findings findings) {
+        if (!server.getId().equals(self)) {
+            findings.mistake("The plugin has the id " + self + ", but the server has " + server.getId()
+                    + ", so no member accepts its requests: call setServerId with the same id on both builders");
+        }
+    }
+
+    void usesInterceptors(Findings findings) {
+        if (!hooks.isCustomizerUsed() && ServerPorts.isOnGrpc(properties, hooks.parameters)) {
+            if (!hooks.isCustomizerReplaced()) {
+                findings.mistake("The server does not use the plugin's Parameters, so it serves no files: call"
+                        + " setParameters(parameters) on the RaftServer.Builder with the object that the plugin got, and build"
+                        + " the plugin first");
+            } else {
+                // Files travel without the interceptors, but snapshots do not.
+                findings.add(
+                        shipsSnapshots,
+                        "The plugin's gRPC customizer was replaced, so its workarounds and its snapshot transfer are off: call"
+                                + " GrpcConfigKeys.Server.setServicesCustomizer before the plugin is built");
+            }
+        }
+    }
+
+    void usesResolver(Findings findings) {
+        if (hooks.isResolverReplaced()) {
+            findings.doubt(
+                    "The plugin's data stream resolver was replaced. Unless yours calls it, this server serves no"
+                            + " files: call RaftServerConfigKeys.DataStream.setServerApiResolver before the plugin is built");
+        }
+    }
+
+    void hasStreamTlsOnBothSides(Findings findings) {
+        boolean servesTls = NettyConfigKeys.DataStream.Server.tlsConf(hooks.parameters) != null;
+        if (servesTls != (NettyConfigKeys.DataStream.Client.tlsConf(hooks.parameters) != null)) {
+            findings.mistake("Only the " + (servesTls ? "server" : "client")
+                    + " of the data stream has TLS, so members with these settings cannot connect to each other: call"
+                    + " NettyConfigKeys.DataStream." + (servesTls ? "Client" : "Server")
+                    + ".setTlsConf(parameters, conf)");
+        }
+    }
+
+    void hasSameSettings(Findings findings) {
+        SHARED_SETTINGS.forEach((key, byDefault) -> {
+            boolean ofServer = server.getProperties().getBoolean(key, byDefault);
+            if (ofServer != properties.getBoolean(key, byDefault)) {
+                findings.doubt(key + " is " + ofServer + " in the server, but " + !ofServer + " in the plugin: "
+                        + SAME_PROPERTIES);
+            }
+        });
+    }
+
+    void usesRegistry(Findings findings) {
+        if (shipsSnapshots && !hasRegistry && !server.getGroupIds().iterator().hasNext()) {
+            findings.doubt("The plugin's registry is not in use, so no group gets a snapshot: "
+                    + ForeignStateMachine.USE_REGISTRY);
+        }
+    }
+
+    /** Does not give the data stream the TLS of gRPC, because a member of an earlier release could not connect then. */
+    void protectsItsPorts(Findings findings) {
+        RaftPeer listening = ServerPorts.listening(server);
+        List<String> exposed = ServerPorts.exposed(listening, server.getProperties(), hooks.parameters);
+        if (exposed.isEmpty() || isNetworkTrusted) {
+            return;
+        }
+        List<String> risks = new ArrayList<>();
+        String stream = listening.getDataStreamAddress();
+        if (exposed.contains(stream) && NettyConfigKeys.DataStream.Server.tlsConf(hooks.parameters) == null) {
+            risks.add("files are sent unencrypted");
+        }
+        if (!exposed.equals(List.of(stream))) {
+            risks.add("Raft's own ports are open to anybody");
+        }
+        String wayOut = TlsFiles.configurations(hooks.parameters).findAny().isEmpty()
+                ? "Call tlsFromSecret() on the plugin's builder, set TlsConf in the Parameters"
+                : "The TLS of gRPC does not cover the data stream. On all members, use a mutual GrpcTlsConfig and also"
+                        + " pass it to setTlsConf of NettyConfigKeys.DataStream.Server and .Client";
+        findings.doubt("listens at " + exposed + " without mutual TLS" + (risks.isEmpty() ? "" : ": ")
+                + String.join(", and ", risks) + ". " + wayOut + ", or set " + ServerPorts.INSECURE_NETWORK_KEY
+                + " if the network is trusted");
+    }
+}

@@ -1,0 +1,138 @@
+package io.filereplication.setup;
+
+import io.filereplication.tls.SecretTls;
+import io.filereplication.workaround.AppendEntriesFix;
+import io.filereplication.workaround.SnapshotChunkFix;
+import java.util.List;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.server.RaftServerConfigKeys;
+
+/**
+ * The settings that the plugin's builder got, and their {@link Rules}.
+ *
+ * @param properties the object that the server will be built with, so a rule can adapt a setting
+ */
+public record ServerSettings(
+        RaftProperties properties, Parameters parameters, boolean shipsSnapshots, boolean hasSecretTls)
+        implements Rules.Facts {
+    /** With these settings, a member confirms log entries that a power loss can take. */
+    private static final List<String> NOT_DURABLE = List.of(
+            RaftServerConfigKeys.Log.ASYNC_FLUSH_ENABLED_KEY,
+            RaftServerConfigKeys.Log.UNSAFE_FLUSH_ENABLED_KEY,
+            RaftServerConfigKeys.Log.USE_MEMORY_KEY);
+
+    /** Checks that keys can be derived. Otherwise each handshake would fail in a thread of Netty. */
+    void hasBouncyCastle() {
+        try {
+            // A relocation by a shading tool also changes this string.
+            Class.forName("org.bouncycastle.crypto.generators.HKDFBytesGenerator");
+        } catch (ClassNotFoundException | LinkageError | SecurityException e) {
+            throw new IllegalStateException(
+                    "File replication needs Bouncy Castle, also without TLS (" + e
+                            + "): put bcprov-jdk18on on the class path. Beside bc-fips, shade it together with this library",
+                    e);
+        }
+    }
+
+    /** Checks that the Netty data stream is enabled. Files travel over it, and Ratis disables it by default. */
+    void hasDataStream() {
+        String type = properties.get(RaftConfigKeys.DataStream.TYPE_KEY);
+        if (!SupportedDataStreamType.NETTY.name().equalsIgnoreCase(type)) {
+            throw new IllegalArgumentException(
+                    RaftConfigKeys.DataStream.TYPE_KEY + " is " + (type == null ? "not set" : "'" + type + "'")
+                            + ", but files travel over the data stream: set it to " + SupportedDataStreamType.NETTY
+                            + " in the properties of the server before the plugin is built");
+        }
+    }
+
+    /**
+     * Checks that followers confirm only log entries that they have. By default, a follower of Ratis 3.3.0 drops a request whose
+     * first entry it is still writing, but confirms all entries of that request. The leader never sends them again, and counts
+     * them as replicated.
+     */
+    void confirmsOnlyStoredEntries() {
+        if (RaftServerConfigKeys.Log.appendEntriesComposeEnabled(properties)) {
+            throw new IllegalArgumentException(RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY
+                    + " is true, which is Ratis's default, but then a follower may confirm log entries that it does not have:"
+                    + " set it to false in the properties of the server before the plugin is built");
+        }
+    }
+
+    void hasDistinctPorts() {
+        ServerPorts.requireDistinct(properties, parameters);
+    }
+
+    /** If the server has stored groups, only {@link GroupStorage} can tell whether the plugin has run there. */
+    void usesGrpcIfNew() {
+        if (!isOnGrpc() && RaftDirectories.entries(properties).isEmpty()) {
+            throw needsGrpc(properties);
+        }
+    }
+
+    void canShipSnapshots() {
+        if (shipsSnapshots && !isOnGrpc()) {
+            String reason = "shipSnapshots() works only with GRPC or another type whose factory is a GrpcFactory";
+            throw notGrpc(properties, reason, "do not call shipSnapshots()");
+        }
+    }
+
+    /** Checks that TLS from the secret would protect every port, and would replace no TLS of the application. */
+    void canUseSecretTls() {
+        if (hasSecretTls && !isOnGrpc()) {
+            String insecure = "set " + ServerPorts.INSECURE_NETWORK_KEY + " and use no TLS if the network is trusted";
+            throw notGrpc(properties, "TLS from the secret works only with GRPC", insecure);
+        }
+        if (hasSecretTls && TlsFiles.configurations(parameters).anyMatch(conf -> !SecretTls.made(conf))) {
+            throw new IllegalArgumentException(
+                    "The Parameters have a TlsConf, and TLS from the secret would replace it: remove the TlsConf, or do not call tlsFromSecret()");
+        }
+    }
+
+    /** With Ratis's other transport, nothing corrects the errors of a follower: see {@link AppendEntriesFix}. */
+    void usesGrpc(Findings findings) {
+        if (!isOnGrpc()) {
+            String key = RaftConfigKeys.Rpc.TYPE_KEY;
+            findings.doubt(
+                    key + " is " + properties.get(key) + ": a follower may confirm log entries that it does not have."
+                            + " Stop all members, leave the setting out, and start them again");
+        }
+    }
+
+    /** Does not reject the settings, because a cluster that has run with them must start again. */
+    void makeLogDurable(Findings findings) {
+        for (String key : NOT_DURABLE) {
+            if (properties.getBoolean(key, false)) {
+                properties.setBoolean(key, false);
+                findings.doubt(key + " is switched off, because a power loss could destroy acknowledged changes:"
+                        + " leave the setting out");
+            }
+        }
+    }
+
+    void fitSnapshotChunks(Findings findings) {
+        if (!shipsSnapshots) {
+            SnapshotChunkFix.fitIntoMessage(properties, findings::doubt);
+        }
+    }
+
+    private boolean isOnGrpc() {
+        return ServerPorts.isOnGrpc(properties, parameters);
+    }
+
+    static IllegalArgumentException needsGrpc(RaftProperties properties) {
+        return notGrpc(
+                properties,
+                "then a follower may confirm log entries that it does not have",
+                "set it to GRPC on all members. If your server needs this type, run a FileReplicationNode beside it,"
+                        + " with properties, ports and directories of its own");
+    }
+
+    private static IllegalArgumentException notGrpc(RaftProperties properties, String reason, String alternative) {
+        String key = RaftConfigKeys.Rpc.TYPE_KEY;
+        return new IllegalArgumentException(key + " is '" + properties.get(key) + "', but " + reason
+                + ": leave the setting out, or " + alternative);
+    }
+}
