@@ -144,9 +144,14 @@ public final class Commands implements AutoCloseable {
         return Files.writeString(home.resolve(name), text);
     }
 
+    /** The node as a Ratis client addresses it. */
+    public RaftPeer raftPeer(String id) {
+        return cluster.member(id).peer();
+    }
+
     /** {@code ID=HOST:RAFT_PORT:DATA_PORT}, with free loopback ports that stay the same. */
     public String peer(String id) {
-        RaftPeer peer = cluster.member(id).peer();
+        RaftPeer peer = raftPeer(id);
         return id + "=" + peer.getAddress() + ":" + Member.port(peer.getDataStreamAddress());
     }
 

@@ -2,6 +2,7 @@ package io.filereplication.demo;
 
 import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.node.control.Amounts;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;
@@ -13,12 +14,14 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.ToLongFunction;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 import org.awaitility.core.ConditionTimeoutException;
 import org.awaitility.core.TerminalFailureException;
 
 /**
  * The demo: {@code mvn -B -ntp -q -Pdemo verify}. Three nodes run on this machine. A compactor merges small Parquet files, each time in one
- * change. Meanwhile, DuckDB sums all rows on each node, and nodes are killed.
+ * change. Meanwhile, DuckDB sums all rows on each node, and nodes are killed. They catch up alternately by log replay and from a snapshot.
  *
  * <p>Options: {@code --compactions N} and {@code --kills N}. The exit code is 0 if every sum over a view was right and all nodes have all files
  * undamaged.
@@ -28,7 +31,7 @@ public final class Demo {
 
     private static final List<String> NODES = List.of("n1", "n2", "n3");
     private static final int FILES_AT_ONCE = 3;
-    /** Number of changes before a killed node is restarted. */
+    /** Number of compactions before a killed node is restarted. */
     private static final int AWAY = 2;
 
     private final PrintStream out;
@@ -37,20 +40,32 @@ public final class Demo {
     private final long begun = System.nanoTime();
     private final Set<Long> rightSums = ConcurrentHashMap.newKeySet();
     private final List<Watched> watched = new ArrayList<>();
-    private final boolean hasTerminal = hasTerminal();
+    private int compacted;
+    private long total;
 
     /** A node with two readers, one of a view and one of the published files. */
-    private record Watched(String id, Reader view, Reader listing) {}
+    private record Watched(String id, Reader view, Reader listing) {
+        void resume() {
+            view.setPaused(false);
+            listing.setPaused(false);
+        }
+    }
 
     Demo(PrintStream out, int compactions, int kills) {
+        if (kills < 0 || compactions <= (long) AWAY * kills) {
+            throw new IllegalArgumentException("--compactions " + compactions + " does not fit --kills " + kills
+                    + ": give " + AWAY + " compactions for each kill, and at least one more");
+        }
         this.out = out;
         this.compactions = compactions;
         this.kills = kills;
     }
 
     public static void main(String[] arguments) throws IOException, InterruptedException {
-        int compactions = 12;
-        int kills = 1;
+        // gRPC would print its notices between the steps.
+        Logger.getLogger("").setLevel(Level.WARNING);
+        int compactions = 6;
+        int kills = 2;
         for (int i = 0; i + 1 < arguments.length; i += 2) {
             int value = Integer.parseInt(arguments[i + 1]);
             switch (arguments[i]) {
@@ -62,12 +77,6 @@ public final class Demo {
             }
         }
         System.exit(new Demo(System.out, compactions, kills).run(temporaryCluster()) ? 0 : 1);
-    }
-
-    /** Since JDK 22, there is always a console, so this also returns true if the output is a file. */
-    @SuppressWarnings("SystemConsoleNull")
-    private static boolean hasTerminal() {
-        return System.console() != null && System.getenv("TERM") != null;
     }
 
     /** A cluster in a temporary directory. The end of this process ends the nodes and deletes the directory. */
@@ -88,19 +97,11 @@ public final class Demo {
         return nodes;
     }
 
-    /** Starts these nodes as a group with TLS, and waits until the group is healthy. */
-    static void startAll(Commands nodes, List<String> ids) throws IOException {
-        for (String id : ids) {
-            nodes.startAmong(ids, id, TLS);
-        }
-        nodes.awaitWell(ids.get(0));
-    }
-
     /** Runs the demo. Returns true if all sums and files were right. */
     boolean run(Commands nodes) throws InterruptedException {
         try {
             boolean isRight = show(nodes);
-            say(isRight ? "The demo ended well." : "The demo failed: see above.");
+            say(isRight ? "The demo passed." : "The demo failed: see above.");
             return isRight;
         } catch (TerminalFailureException e) {
             // A node has died, and the message has the end of its log.
@@ -114,9 +115,15 @@ public final class Demo {
     }
 
     private boolean show(Commands nodes) throws IOException, SQLException, InterruptedException {
-        say("Three nodes start below " + nodes.home() + ", each with: fr node --dir n1 --id n1 --peer ...");
-        startAll(nodes, NODES);
-        say("The cluster is well. Each node keeps a view for DuckDB: fr view sales/ views/n1 --follow --dir n1");
+        say("Starting the nodes n1, n2 and n3 in " + nodes.home());
+        Outages outages = new Outages(nodes, NODES);
+        outages.startAll();
+        say("The cluster is ready. A writer now adds small Parquet files, and merges them in atomic changes:");
+        explain("  fr put 1.parquet 2.parquet 3.parquet sales/");
+        explain("  fr change --put merged.parquet=sales/merged.parquet --rm sales/1.parquet --rm ...");
+        explain("Meanwhile, DuckDB sums all rows on each node, both in the live directory and in a view.");
+        explain("A view is a directory that shows the files before or after a change, but never a mixture:");
+        explain("  fr view sales/ views/n1 --follow");
         Path sources = Files.createDirectory(nodes.home().resolve("sources"));
         try (Sales sales = new Sales(sources)) {
             for (String id : NODES) {
@@ -128,7 +135,19 @@ public final class Demo {
                         new Reader(view.resolve("current"), rightSums),
                         new Reader(nodes.directory(id).resolve("files"), rightSums)));
             }
-            compact(nodes, sales);
+            for (Watched node : watched) {
+                node.view().start();
+                node.listing().start();
+            }
+            for (int kill = 1; kill <= kills; kill++) {
+                // Spreads the outages evenly after the first compaction.
+                compactUntil(1 + (compactions - 1L) * kill / kills - AWAY, NODES.get(0), nodes, sales);
+                showOutage(kill, outages, nodes, sales);
+            }
+            compactUntil(compactions, NODES.get(0), nodes, sales);
+            nodes.await(
+                    "DuckDB has queried each view",
+                    () -> watched.stream().allMatch(node -> node.view().queries() > 0));
             for (Watched node : watched) {
                 node.view().end();
                 node.listing().end();
@@ -137,81 +156,54 @@ public final class Demo {
         }
     }
 
-    /** Repeatedly puts small files and merges them with all earlier ones. */
-    private void compact(Commands nodes, Sales sales) throws IOException, SQLException, InterruptedException {
-        List<Path> registered = new ArrayList<>();
-        long sum = 0;
-        int number = 0;
-        int killed = 0;
-        int back = 0;
-        String away = "";
-        say("DuckDB sums all rows on each node, while small files are put and merged:");
-        say("  fr put 1.parquet 2.parquet 3.parquet sales/ --dir n1");
-        say("  fr change --put merged.parquet=sales/merged.parquet --rm sales/1.parquet --rm ... --dir n1");
-        for (int i = 1; i <= compactions; i++) {
-            if (killed < kills && away.isEmpty() && i >= (long) (killed + 1) * compactions / (kills + 1)) {
-                away = NODES.get((killed + 2) % NODES.size());
-                nodes.kill(away);
-                killed++;
-                back = i + AWAY;
-            } else if (!away.isEmpty() && i >= back) {
-                nodes.startAmong(NODES, away, TLS);
-                // The next command may go to this node.
-                nodes.awaitWell(away);
-                away = "";
-            }
-            String gone = away;
-            String id = NODES.stream()
-                    .filter(each -> !each.equals(gone))
-                    .findFirst()
-                    .orElseThrow();
-            List<String> put = new ArrayList<>(List.of("put"));
-            for (int j = 0; j < FILES_AT_ONCE; j++) {
-                Path file = sales.write(++number);
-                sum += Sales.sum(number);
-                registered.add(file);
-                put.add(file.toString());
-            }
-            put.add("sales/");
-            // Adds the new sum first, because some nodes publish the new files before the command ends.
-            rightSums.add(sum);
-            nodes.on(id, put.toArray(String[]::new)).succeeds();
-            if (i == 1) {
-                watched.forEach(node -> {
-                    node.view().start();
-                    node.listing().start();
-                });
-            }
-            Path merged = sales.merge(registered, "merged-" + i + ".parquet");
-            List<String> change =
-                    new ArrayList<>(List.of("change", "--put", merged + "=sales/" + merged.getFileName()));
-            for (Path file : registered) {
-                change.addAll(List.of("--rm", "sales/" + file.getFileName()));
-            }
-            nodes.on(id, change.toArray(String[]::new)).succeeds();
-            registered.clear();
-            registered.add(merged);
-            progress(i, away);
+    private void showOutage(int number, Outages outages, Commands nodes, Sales sales)
+            throws IOException, SQLException, InterruptedException {
+        String away = NODES.get((number + 1) % NODES.size());
+        List<String> running = NODES.stream().filter(id -> !id.equals(away)).toList();
+        String others = String.join(" and ", running);
+        outages.kill(away);
+        say("Killed " + away + ". Writes continue on " + others + ".");
+        compactUntil((long) compacted + AWAY, running.get(0), nodes, sales);
+        // Only the restarted node's view needs checking now. The other readers would slow down the restart.
+        for (Watched node : watched) {
+            node.listing().setPaused(true);
+            node.view().setPaused(!node.id().equals(away));
         }
-        if (!away.isEmpty()) {
-            nodes.startAmong(NODES, away, TLS);
+        if (number % 2 == 0) {
+            outages.purgeLogs(running);
+            say(others + " took a snapshot, and purged the log entries that " + away + " has missed.");
         }
+        say("Restarting " + away + ", which has missed " + AWAY + " merges.");
+        Outages.CatchUp caughtUp = outages.restart(away);
+        say(away + " caught up " + (caughtUp.isFromSnapshot() ? "from a snapshot" : "by log replay")
+                + ". It had to fetch " + Amounts.files(caughtUp.fetchedFiles()) + ", and now has all "
+                + caughtUp.files() + ".");
+        watched.forEach(Watched::resume);
     }
 
-    private void progress(int done, String away) {
-        if (hasTerminal && done > 1) {
-            out.print("\033[" + NODES.size() + "A");
-        }
-        if (hasTerminal || done == compactions || done % 50 == 0) {
-            for (Watched node : watched) {
-                out.printf(
-                        "  %s  %3d compactions  %,7d queries  %d wrong  %-6s%n",
-                        node.id(),
-                        done,
-                        node.view().queries(),
-                        node.view().wrong(),
-                        node.id().equals(away) ? "killed" : "");
+    /** Puts small files through the node {@code writer} and merges them, until the demo has made {@code count} compactions. */
+    private void compactUntil(long count, String writer, Commands nodes, Sales sales)
+            throws IOException, SQLException, InterruptedException {
+        while (compacted < count) {
+            List<Path> inputs = new ArrayList<>();
+            for (int i = 1; i <= FILES_AT_ONCE; i++) {
+                int number = compacted * FILES_AT_ONCE + i;
+                inputs.add(sales.write(number));
+                total += Sales.sum(number);
             }
+            // Adds the new sum first, because some nodes publish the new files before the command ends.
+            rightSums.add(total);
+            List<String> put = new ArrayList<>(List.of("put"));
+            inputs.forEach(file -> put.add(file.toString()));
+            put.add("sales/");
+            nodes.on(writer, put.toArray(String[]::new)).succeeds();
+
+            compacted++;
+            Path merged = sales.merge(inputs, "merged-" + compacted + ".parquet");
+            List<String> change =
+                    new ArrayList<>(List.of("change", "--put", merged + "=sales/" + merged.getFileName()));
+            inputs.forEach(file -> change.addAll(List.of("--rm", "sales/" + file.getFileName())));
+            nodes.on(writer, change.toArray(String[]::new)).succeeds();
         }
     }
 
@@ -222,20 +214,24 @@ public final class Demo {
         }
         long queries = sum(node -> node.view().queries());
         long wrong = sum(node -> node.view().wrong());
-        say("Every file is whole on every node: fr verify --dir n1");
-        say(String.format(
-                "%d compactions, %d nodes killed. Over views: %,d queries, %d wrong. Over plain directories: %,d queries, %d wrong.",
-                compactions,
-                kills,
-                queries,
-                wrong,
-                sum(node -> node.listing().queries()),
-                sum(node -> node.listing().wrong())));
-        return wrong == 0 && queries > 0;
+        say("Every node has every file, and all checksums match.");
+        explain(String.format(
+                "Queries in views:            %,d of %,d failed or returned a wrong sum.", wrong, queries));
+        explain(String.format(
+                "Queries in live directories: %,d of %,d failed or returned a wrong sum.",
+                sum(node -> node.listing().wrong()), sum(node -> node.listing().queries())));
+        explain(
+                "In a live directory, a merge can replace files in the middle of a query. Views exist to prevent this.");
+        return wrong == 0;
     }
 
     private long sum(ToLongFunction<Watched> number) {
         return watched.stream().mapToLong(number).sum();
+    }
+
+    /** Continues the last step on a line without a time. */
+    private void explain(String line) {
+        out.println("       " + line);
     }
 
     private void say(String sentence) {

@@ -33,7 +33,10 @@ public final class Losses {
         List<String> members = new ArrayList<>(List.of("n1", "n2", "n3"));
         int lost = 0;
 
-        Demo.startAll(nodes, members);
+        for (String id : members) {
+            nodes.startAmong(members, id, Demo.TLS);
+        }
+        nodes.awaitWell(members.get(0));
         for (int i = 1; i <= times; i++) {
             String origin = members.get(i % members.size());
             String other = members.get((i + 1) % members.size());

@@ -13,11 +13,12 @@ import java.util.Set;
 /** Repeatedly sums all rows below a directory with DuckDB, and counts wrong sums. */
 final class Reader extends Thread {
     private static final String SALES = "sales";
-    private static final long PAUSE_MILLIS = 5;
+    private static final long PAUSE_MILLIS = 15;
 
     private final Path directory;
     private final Set<Long> rightSums;
     private volatile boolean ends;
+    private volatile boolean isPaused;
     private volatile long queries;
     private volatile long wrong;
 
@@ -41,7 +42,7 @@ final class Reader extends Thread {
                 statement.execute("SET threads = 1");
             }
             while (!ends) {
-                if (Files.exists(directory.resolve(SALES))) {
+                if (!isPaused && Files.exists(directory.resolve(SALES))) {
                     query(duckdb);
                 }
                 Thread.sleep(PAUSE_MILLIS);
@@ -70,6 +71,10 @@ final class Reader extends Thread {
     private synchronized void count(boolean isRight) {
         queries = queries + 1;
         wrong = wrong + (isRight ? 0 : 1);
+    }
+
+    void setPaused(boolean paused) {
+        isPaused = paused;
     }
 
     long queries() {

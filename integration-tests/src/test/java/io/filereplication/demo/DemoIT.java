@@ -32,14 +32,18 @@ class DemoIT {
     Path home;
 
     private void assertDemoPasses(Commands nodes) throws InterruptedException {
-        boolean isRight = new Demo(out, 6, 1).run(nodes);
+        boolean isRight = new Demo(out, 5, 2).run(nodes);
 
-        assertThat(said.toString(StandardCharsets.UTF_8)).contains("The demo ended well");
+        assertThat(said.toString(StandardCharsets.UTF_8))
+                // A replay may also fetch inputs before it reaches their merge.
+                .containsPattern("n3 caught up by log replay. It had to fetch [2-8] files, and now has all 3")
+                .contains("n1 caught up from a snapshot. It had to fetch 2 files, and now has all 5")
+                .contains("The demo passed");
         assertThat(isRight).isTrue();
     }
 
     @Test
-    void everyQueryOverAViewIsRightWhileFilesAreMergedAndANodeIsKilled() throws Exception {
+    void everyQueryOverAViewIsRightWhileFilesAreMergedAndKilledNodesCatchUp() throws Exception {
         try (Commands nodes = new Commands(home)) {
             assertDemoPasses(nodes);
         }
