@@ -11,9 +11,12 @@ import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.library.dependencies.SliceAssignment;
 import com.tngtech.archunit.library.dependencies.SliceIdentifier;
+import io.filereplication.time.Callbacks;
+import io.filereplication.time.Timeouts;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -97,15 +100,16 @@ class RatisArchitectureTest {
                 .that()
                 .resideInAPackage(packagePattern("s3"))
                 .should()
-                .onlyDependOnClassesThat()
-                .resideInAnyPackage(
-                        ROOT,
-                        ROOT + ".s3",
-                        "org.apache.ratis.thirdparty.io.netty..",
-                        "java..",
-                        "javax..",
-                        "org.slf4j",
-                        "org.jspecify..")
+                .onlyDependOnClassesThat(JavaClass.Predicates.resideInAnyPackage(
+                                ROOT,
+                                ROOT + ".s3",
+                                "org.apache.ratis.thirdparty.io.netty..",
+                                "java..",
+                                "javax..",
+                                "org.slf4j",
+                                "org.jspecify..")
+                        // These keep the endpoint off the threads that the application can block.
+                        .or(JavaClass.Predicates.belongToAnyOf(Callbacks.class, Timeouts.class)))
                 .check(CLASSES);
     }
 
@@ -160,6 +164,20 @@ class RatisArchitectureTest {
                                 && call.getName().matches(".*Async|delayedExecutor")
                                 && call.getTarget().getRawParameterTypes().stream()
                                         .noneMatch(type -> type.isEquivalentTo(Executor.class))))
+                .check(CLASSES);
+    }
+
+    /** The application's callbacks can block that timer. Only the fake runs such callbacks on its timer. */
+    @Test
+    void nothingWaitsForTheTimerOfTheJdk() {
+        noClasses()
+                .that()
+                .haveNameNotMatching(".*\\.InMemoryFileReplication(\\$.*)?")
+                .should()
+                .callMethodWhere(DescribedPredicate.describe(
+                        "uses the JDK's timer instead of Timeouts",
+                        call -> call.getTargetOwner().isAssignableTo(CompletableFuture.class)
+                                && call.getName().matches("orTimeout|completeOnTimeout|delayedExecutor")))
                 .check(CLASSES);
     }
 

@@ -27,7 +27,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p><b>Threads:</b> thread-safe. Callbacks on the returned futures run on separate threads, so they may block and may
  * call this object. A {@link ManifestListener} must not call a blocking method, because it would deadlock: such a call
- * throws {@link IllegalStateException}.
+ * throws {@link IllegalStateException}. A group runs 256 callbacks at once, and further ones wait. Meanwhile {@code get} and
+ * {@code join} of a returned future still end in time, but may run that future's callbacks on the calling thread.
  *
  * <p><b>Errors:</b> {@link ChangeRefusedException} means that the change had no effect. {@link OutcomeUnknownException} means
  * that the outcome is not known yet. {@link StorageException} reports a problem with this node's disk.

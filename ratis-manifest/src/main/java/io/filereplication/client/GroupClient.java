@@ -6,6 +6,7 @@ import io.filereplication.log.Reasons;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Ticker;
+import io.filereplication.time.Timeouts;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.write.Writer;
 import java.io.IOException;
@@ -169,12 +170,12 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
     /** On a worker, because Ratis may wait for its lock, and ignores interrupts meanwhile. */
     private CompletableFuture<RaftClientReply> submit(
             RaftClientRequest request, RaftClientAsynchronousProtocol server) {
-        return CompletableFuture.completedFuture(request)
+        CompletableFuture<RaftClientReply> reply = CompletableFuture.completedFuture(request)
                 .thenComposeAsync(
                         same -> JavaUtils.callAsUnchecked(
                                 () -> server.submitClientRequestAsync(same), CompletionException::new),
-                        worker)
-                .orTimeout(PROPOSAL_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+                        worker);
+        return Timeouts.failAfter(PROPOSAL_TIMEOUT, reply);
     }
 
     /** Polls, because an application's own state machine does not pass on Ratis's event of a new leader. */

@@ -31,6 +31,7 @@ import io.filereplication.manifest.Session;
 import io.filereplication.pull.Announcements;
 import io.filereplication.store.LocalFiles.Switched;
 import io.filereplication.store.Moves;
+import io.filereplication.time.Callbacks;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.write.ChangeDraft;
 import io.filereplication.write.PutSource;
@@ -110,7 +111,7 @@ public class InMemoryFileReplication implements FileReplication {
     private final Map<FilePath, CompletableFuture<FileEntry>> awaited = new HashMap<>();
     private final NodeLog log = NodeLog.of(SELF, null, System::nanoTime);
     private final ViewFollowers followers =
-            new ViewFollowers(Runnable::run, null, InMemoryFileReplication::createDirectory, log);
+            new ViewFollowers(new Callbacks(Runnable::run), null, InMemoryFileReplication::createDirectory, log);
     /** Events are queued under this object's lock, which gives them their order, and delivered without it. */
     private final Queue<Runnable> deliveries = new ConcurrentLinkedQueue<>();
 

@@ -70,7 +70,7 @@ public final class LocalFileReplication extends Writes {
         this.trash = trash;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
         this.followers = new ViewFollowers(
-                node.application(),
+                node.callbacks(),
                 node.scheduler(),
                 directory -> node.files().link(List.of(), directory, new HashSet<>()),
                 log);
@@ -143,7 +143,7 @@ public final class LocalFileReplication extends Writes {
         FileEntry registered = node.manifest().get(path);
         if (registered != null && !closed && node.files().isPublished(registered)) {
             // The timeout begins after the check, so that a short one does not fail for a file that is here.
-            node.application().execute(() -> {
+            node.callbacks().own().execute(() -> {
                 completeIfReadable(registered, done);
                 var unused = node.scheduler().orTimeout(done, timeout);
             });
@@ -167,7 +167,7 @@ public final class LocalFileReplication extends Writes {
                         done.completeExceptionally(failure);
                     }
                 },
-                node.application());
+                node.callbacks().own());
     }
 
     /** Opens the file as a reader does, because the journal also lists a file that another program has touched, or whose digests are lost. */

@@ -3,6 +3,7 @@ package io.filereplication.client;
 import io.filereplication.log.Closer;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Ticker;
+import io.filereplication.time.Timeouts;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.ClientChannel;
 import java.io.IOException;
@@ -255,7 +256,10 @@ public final class MemberConnections implements AutoCloseable {
                     call.request(1);
                     call.sendMessage(request);
                 }
-                return awaited.orTimeout(timeout.getDuration(), timeout.getUnit())
+                return Timeouts.failAfter(
+                                Duration.of(
+                                        timeout.getDuration(), timeout.getUnit().toChronoUnit()),
+                                awaited)
                         .exceptionallyCompose(failure -> CompletableFuture.failedFuture(
                                 failure instanceof TimeoutException ? timedOut() : failure));
             }

@@ -8,6 +8,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.JoinReply;
 import io.filereplication.time.Scheduler;
+import io.filereplication.time.Timeouts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,7 +16,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
@@ -119,15 +119,13 @@ public final class Joining {
             return;
         }
         NodeId member = members.get(number % members.size());
-        var unused = send.apply(member)
-                .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                .handle((reply, failure) -> {
-                    boolean isWorking = reply != null && reply.isWorking();
-                    note(member, reply, failure);
-                    int next = isWorking ? number : number + 1;
-                    time.executeAfter(PAUSE, () -> send(next));
-                    return null;
-                });
+        var unused = Timeouts.failAfter(RESPONSE_TIMEOUT, send.apply(member)).handle((reply, failure) -> {
+            boolean isWorking = reply != null && reply.isWorking();
+            note(member, reply, failure);
+            int next = isWorking ? number : number + 1;
+            time.executeAfter(PAUSE, () -> send(next));
+            return null;
+        });
     }
 
     private void end() {

@@ -10,6 +10,7 @@ import io.filereplication.status.MemberLog.Commit;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.time.Ticker;
+import io.filereplication.time.Timeouts;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -22,7 +23,6 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.protocol.RaftPeer;
@@ -156,10 +156,10 @@ public final class LogIdentity {
                 : rejected(from, " does not say to which history of the group it belongs: " + Reasons.of(failure)));
         return identity.isDone()
                 ? identity
-                : identity.completeOnTimeout(
-                        rejected(from, " has not said yet to which history of the group it belongs"),
-                        RPC_DELAY.toNanos(),
-                        TimeUnit.NANOSECONDS);
+                : Timeouts.completeAfter(
+                        RPC_DELAY,
+                        identity,
+                        rejected(from, " has not said yet to which history of the group it belongs"));
     }
 
     /** Returns false if a new response may differ. A peer's log may get a history, and the peer may vote again, while its process runs. */
@@ -206,9 +206,9 @@ public final class LogIdentity {
     }
 
     private CompletableFuture<MemberLog> request(NodeId member) {
-        return send(member, StatusMessages.requestLog(self))
-                .thenApply(response -> decode(member, response))
-                .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+        CompletableFuture<MemberLog> decoded =
+                send(member, StatusMessages.requestLog(self)).thenApply(response -> decode(member, response));
+        return Timeouts.failAfter(RESPONSE_TIMEOUT, decoded)
                 .exceptionally(failure -> {
                     if (isOfApplication || Reasons.unwrap(failure) instanceof StateMachineException) {
                         return MemberLog.unknown(member);

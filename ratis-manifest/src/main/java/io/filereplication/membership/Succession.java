@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.ReachReport;
+import io.filereplication.time.Timeouts;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.Map;
@@ -11,7 +12,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -131,8 +131,7 @@ public final class Succession {
                 }))
                 .toArray(CompletableFuture<?>[]::new);
         var unused = CompletableFuture.allOf(replies).whenComplete((all, failure) -> hasQuorum.complete(false));
-        return hasQuorum
-                .completeOnTimeout(false, REPORT_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
+        return Timeouts.completeAfter(REPORT_TIMEOUT, hasQuorum, false)
                 .thenCompose(isUseful -> best(isUseful || !needsQuorum ? running : Map.of())
                         .map(successor -> transfer(successor, reason))
                         .orElseGet(() -> CompletableFuture.completedFuture(false)));

@@ -5,6 +5,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import java.security.SecureRandom;
 import java.util.HashMap;
@@ -19,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * The identity, settings and threads of one group on this node. Each layer of the group is built from this context.
  *
  * @param events calls the application's listener, in order
- * @param continuations completes the application's futures and runs their callbacks, also after the group is closed
+ * @param callbacks completes the application's futures and runs their callbacks, also after the group is closed
  * @param scheduler the scheduler of the puller, the store and the periodic checks. It is closed after all of them
  */
 record GroupContext(
@@ -29,22 +30,20 @@ record GroupContext(
         Closer closer,
         GroupId id,
         Executor events,
-        Executor continuations,
+        Callbacks callbacks,
         Scheduler scheduler,
         NodeLog log,
         SecureRandom random) {
-    /** A callback on a future may wait for another future, so many of them must be able to block at once. */
-    private static final int MAX_CONTINUATIONS = 256;
 
     static GroupContext of(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
         GroupId id = RaftIds.groupId(settings.group());
         String name = node.self + "-" + settings.group();
         Executor events = node.applicationThreads.newExecutor(name + "-events", 1);
-        Executor continuations = node.applicationThreads.newExecutor(name + "-continuations", MAX_CONTINUATIONS);
+        Callbacks callbacks = new Callbacks(node.applicationThreads, name);
         Scheduler scheduler = closer.add(node.groupThreads.newScheduler(name + "-pull", workers));
         NodeLog log = NodeLog.of(node.self, id, scheduler);
         return new GroupContext(
-                node, server, settings, closer, id, events, continuations, scheduler, log, new SecureRandom());
+                node, server, settings, closer, id, events, callbacks, scheduler, log, new SecureRandom());
     }
 
     /** Closes {@code part} with the group, before all parts that were created earlier. */

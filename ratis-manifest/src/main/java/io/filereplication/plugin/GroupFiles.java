@@ -166,7 +166,7 @@ final class GroupFiles {
                 raft.health,
                 settings.copies(),
                 clientScheduler,
-                context.continuations(),
+                context.callbacks(),
                 InstantSource.system());
         trash = new TrashRequests(
                 local,

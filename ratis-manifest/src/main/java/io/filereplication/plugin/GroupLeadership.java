@@ -8,7 +8,9 @@ import io.filereplication.membership.Succession;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.Stall;
 import io.filereplication.stream.AddressBook;
+import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.PendingTransferFix;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -18,7 +20,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
@@ -193,9 +194,9 @@ final class GroupLeadership implements Succession.Raft {
     /** Uses a worker, because the call needs the server's lock, which a disk that hangs can hold for ever. */
     @Override
     public CompletableFuture<?> transferTo(@Nullable NodeId successor) {
-        return CompletableFuture.completedFuture(null)
-                .thenComposeAsync(now -> requestTransfer(successor), transfers)
-                .orTimeout(2 * TRANSFER_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
+        CompletableFuture<?> transfer =
+                CompletableFuture.completedFuture(null).thenComposeAsync(now -> requestTransfer(successor), transfers);
+        return Timeouts.failAfter(Duration.ofMillis(2 * TRANSFER_TIMEOUT_MILLIS), transfer);
     }
 
     /** Calls the server directly, because a firewall may also block this node's connections to itself. */

@@ -102,7 +102,7 @@ final class GroupStatus {
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
         context.own(context.node().metrics.add(metrics));
         Function<Supplier<Collection<RaftPeer>>, Members> collecting = peers ->
-                new Members(self, local::node, local::file, raft.histories().transport(peers), context.continuations());
+                new Members(self, local::node, local::file, raft.histories().transport(peers), context.callbacks());
         members = collecting.apply(raft.members::all);
         voters = collecting.apply(() -> raft.members.peers(RaftPeerRole.FOLLOWER));
     }

@@ -5,12 +5,12 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.shipping.Histories;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.StatusMessages;
+import io.filereplication.time.Timeouts;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.TimeUnit;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 
 /**
@@ -30,17 +30,16 @@ record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transpo
 
     @Override
     public CompletableFuture<Optional<String>> of(NodeId member) {
-        return transport
+        CompletableFuture<Optional<String>> reported = transport
                 .send(member, StatusMessages.requestLog(self))
                 .thenApply(response ->
-                        Optional.ofNullable(StatusMessages.decodeLog(response).history()))
-                .orTimeout(RESPONSE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                .handle((history, failure) -> {
-                    if (failure == null ? history.isPresent() || isOfApplication : isUnsupported(failure)) {
-                        return failure == null ? history : Optional.empty();
-                    }
-                    throw new CompletionException(member + " does not name its history", failure);
-                });
+                        Optional.ofNullable(StatusMessages.decodeLog(response).history()));
+        return Timeouts.failAfter(RESPONSE_TIMEOUT, reported).handle((history, failure) -> {
+            if (failure == null ? history.isPresent() || isOfApplication : isUnsupported(failure)) {
+                return failure == null ? history : Optional.empty();
+            }
+            throw new CompletionException(member + " does not name its history", failure);
+        });
     }
 
     /** An application's state machine may reject the request, or respond with something else. */

@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
+import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CacheEvictionFix;
 import io.filereplication.workaround.UnstartedServerFix;
 import java.io.IOException;
@@ -13,7 +14,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
@@ -241,8 +241,7 @@ final class OwnedServer {
 
     /** Returns false after the timeout. Ignores an interrupt, and keeps it. */
     private boolean awaitClosed(Duration timeout) {
-        return closed.thenApply(done -> true)
-                .completeOnTimeout(false, timeout.toNanos(), TimeUnit.NANOSECONDS)
+        return Timeouts.completeAfter(timeout, closed.thenApply(done -> true), false)
                 .join();
     }
 

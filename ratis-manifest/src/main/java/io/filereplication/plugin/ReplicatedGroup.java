@@ -22,6 +22,7 @@ import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
+import io.filereplication.time.Callbacks;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -345,7 +346,10 @@ public final class ReplicatedGroup {
      */
     public CompletableFuture<Void> acceptManifestAsync() {
         Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks::acceptRoot, CompletionException::new);
-        return localFiles().acceptManifestAsync().thenRunAsync(acceptRoot, parts.context.continuations());
+        Callbacks callbacks = parts.context.callbacks();
+        CompletableFuture<Void> accepted =
+                Callbacks.forPlugin(localFiles().acceptManifestAsync()).thenRunAsync(acceptRoot, callbacks.own());
+        return callbacks.handOver(accepted, done -> null);
     }
 
     /** See {@link LocalFileReplication#published}. */

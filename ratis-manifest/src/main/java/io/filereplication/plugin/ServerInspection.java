@@ -14,14 +14,14 @@ import io.filereplication.setup.Rules;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.stream.AddressBook;
+import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.InitialPeers;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -90,9 +90,9 @@ final class ServerInspection {
         Executor ownThread = check -> {
             Thread checker = new Thread(check, server.getId() + "-" + group + "-check");
             checker.setDaemon(true);
-            checker.start();
+            Timeouts.after(Duration.ofSeconds(1)).execute(checker::start);
         };
-        CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS, ownThread).execute(() -> {
+        ownThread.execute(() -> {
             Findings findings = new Findings();
             checkGroup(server, group, new Registered(own, returned), findings);
             findings.log(node.self);

@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import static io.filereplication.s3.S3Exception.quote;
+import static io.filereplication.time.Callbacks.forPlugin;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.filereplication.Attributes;
@@ -80,7 +81,8 @@ record Buckets(FileReplication files, Namespace namespace) {
         }
         try (FileChange change = files.change()) {
             Namespace.putEmpty(change, new ObjectName(bucket, "").path(), Attributes.NONE);
-            return change.commitAsync().thenApply(done -> Reply.empty(200).with("location", "/" + bucket));
+            return forPlugin(change.commitAsync())
+                    .thenApply(done -> Reply.empty(200).with("location", "/" + bucket));
         }
     }
 
@@ -90,7 +92,7 @@ record Buckets(FileReplication files, Namespace namespace) {
             throw Code.BUCKET_NOT_EMPTY.because("The bucket " + quote(bucket) + " has objects: delete them first");
         }
         try (FileChange change = files.change()) {
-            return change.delete(new ObjectName(bucket, "").path()).commitAsync();
+            return forPlugin(change.delete(new ObjectName(bucket, "").path()).commitAsync());
         }
     }
 

@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import static io.filereplication.s3.S3Exception.quote;
+import static io.filereplication.time.Callbacks.forPlugin;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.filereplication.Attributes;
@@ -10,6 +11,8 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.StorageException;
 import io.filereplication.s3.S3Exception.Code;
+import io.filereplication.time.Timeouts;
+import java.time.Duration;
 import java.time.InstantSource;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -18,7 +21,6 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
@@ -69,7 +71,7 @@ final class Namespace {
 
     CompletableFuture<Void> awaitCurrent() {
         CompletableFuture<Void> wait = beginWait();
-        var unused = Workers.now(files::awaitCurrent)
+        var unused = Workers.now(() -> forPlugin(files.awaitCurrent()))
                 .handle((current, failure) -> failure == null ? endWait(wait) : wait.completeExceptionally(failure));
         return orNoQuorum(wait);
     }
@@ -78,7 +80,7 @@ final class Namespace {
     CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
         CompletableFuture<Void> wait = beginWait();
         CompletableFuture<List<FileEntry>> commit =
-                files.commitIf(change, () -> endWait(wait) && condition.getAsBoolean());
+                forPlugin(files.commitIf(change, () -> endWait(wait) && condition.getAsBoolean()));
         var unused = commit.whenComplete((entries, failure) -> wait.complete(null));
         return orNoQuorum(wait).thenCompose(current -> commit);
     }
@@ -91,8 +93,8 @@ final class Namespace {
     private CompletableFuture<Void> beginWait() {
         long now = clock.millis();
         long waited = now - waitsSinceMillis.accumulateAndGet(now, Math::min);
-        return new CompletableFuture<Void>()
-                .orTimeout(Math.max(MIN_QUORUM_MILLIS, QUORUM_MILLIS - waited), TimeUnit.MILLISECONDS);
+        return Timeouts.failAfter(
+                Duration.ofMillis(Math.max(MIN_QUORUM_MILLIS, QUORUM_MILLIS - waited)), new CompletableFuture<>());
     }
 
     /** Notes that the node has a quorum. Returns false if {@code wait} has timed out. */
@@ -154,7 +156,7 @@ final class Namespace {
         return Workers.on(workers.writing, () -> {
                     try (FileChange change = files.change()) {
                         putEmpty(change, path, Attributes.NONE);
-                        return change.commitAsync();
+                        return forPlugin(change.commitAsync());
                     }
                 })
                 .handle((done, failure) -> {
@@ -210,7 +212,7 @@ final class Namespace {
         if (Conditions.areInWrite(request)) {
             change.expect(path, present);
         }
-        return change.commitAsync().thenApply(entries -> entries.get(0));
+        return forPlugin(change.commitAsync()).thenApply(entries -> entries.get(0));
     }
 
     /**

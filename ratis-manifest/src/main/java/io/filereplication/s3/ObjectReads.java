@@ -1,5 +1,7 @@
 package io.filereplication.s3;
 
+import static io.filereplication.time.Callbacks.forPlugin;
+
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FileReplication;
@@ -45,7 +47,7 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
                 if (polls == MAX_POLLS || caller.isAbandoned()) {
                     throw e;
                 }
-                return files.awaitLocal(entry.path(), POLL)
+                return forPlugin(files.awaitLocal(entry.path(), POLL))
                         .exceptionallyCompose(
                                 late -> polls == 0 ? requireWanted(entry) : CompletableFuture.completedFuture(entry))
                         .thenComposeAsync(here -> whenLocal(name, pool, caller, use, polls + 1), pool);
@@ -72,7 +74,7 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
                 if (first.isDone()) {
                     return get(request, first.join());
                 }
-                var arrival = files.awaitLocal(newest.path(), POLL.multipliedBy(MAX_POLLS));
+                var arrival = forPlugin(files.awaitLocal(newest.path(), POLL.multipliedBy(MAX_POLLS)));
                 CompletableFuture<?> unused = first.whenComplete((here, failure) -> arrival.cancel(false));
                 unused = arrival.thenApply(here -> first.complete(here.lsn().isAfter(newest.lsn()) ? here : newest));
                 throw e;

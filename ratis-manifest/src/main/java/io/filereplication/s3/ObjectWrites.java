@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import static io.filereplication.s3.S3Exception.quote;
+import static io.filereplication.time.Callbacks.forPlugin;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
@@ -159,7 +160,7 @@ record ObjectWrites(
                 if (Conditions.areInWrite(request)) {
                     change.expect(path, present);
                 }
-                return change.commitAsync().thenApply(done -> Reply.empty(204));
+                return forPlugin(change.commitAsync()).thenApply(done -> Reply.empty(204));
             }
         });
     }
@@ -201,7 +202,7 @@ record ObjectWrites(
                 }
                 return paths.isEmpty()
                         ? Reply.of(xml).now()
-                        : change.commitAsync().thenApply(done -> Reply.of(xml));
+                        : forPlugin(change.commitAsync()).thenApply(done -> Reply.of(xml));
             }
         });
     }

@@ -1,5 +1,7 @@
 package io.filereplication.s3;
 
+import static io.filereplication.time.Callbacks.forPlugin;
+
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -93,7 +95,7 @@ final class UploadCleaner {
             List<FileEntry> due = page.stream().filter(isDue).toList();
             try (FileChange change = files.change()) {
                 due.forEach(entry -> change.delete(entry.path()));
-                return (due.isEmpty() ? CompletableFuture.completedFuture(due) : change.commitAsync())
+                return (due.isEmpty() ? CompletableFuture.completedFuture(due) : forPlugin(change.commitAsync()))
                         .thenCompose(
                                 done -> delete(prefix, page.get(page.size() - 1).path(), isDue));
             }

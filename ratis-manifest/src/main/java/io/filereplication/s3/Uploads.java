@@ -1,6 +1,7 @@
 package io.filereplication.s3;
 
 import static io.filereplication.s3.S3Exception.quote;
+import static io.filereplication.time.Callbacks.forPlugin;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileChange;
@@ -69,7 +70,7 @@ record Uploads(
         }
         try (FileChange change = files.change()) {
             Namespace.putEmpty(change, upload.open(), Attributes.of(attributes));
-            return change.commitAsync().thenApply(done -> reply);
+            return forPlugin(change.commitAsync()).thenApply(done -> reply);
         }
     }
 
@@ -112,7 +113,7 @@ record Uploads(
             throws S3Exception, StorageException {
         Upload upload = Upload.of(request);
         try (FileChange change = body.put(target(request), attributes)) {
-            return change.commitAsync()
+            return forPlugin(change.commitAsync())
                     .thenCompose(entries -> files.get(upload.open()) != null
                             ? CompletableFuture.completedFuture(entries.get(0))
                             // The upload has ended meanwhile.
@@ -321,9 +322,9 @@ record Uploads(
                 .untilDecided(workers.writing, () -> {
                     FileEntry open = requireOpen(upload);
                     try (FileChange change = files.change()) {
-                        return change.delete(open.path())
+                        return forPlugin(change.delete(open.path())
                                 .expect(open.path(), open)
-                                .commitAsync();
+                                .commitAsync());
                     }
                 })
                 .thenCompose(done -> cleaner.deleteParts(upload))

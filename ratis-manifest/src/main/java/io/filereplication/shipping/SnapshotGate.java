@@ -1,7 +1,7 @@
 package io.filereplication.shipping;
 
+import io.filereplication.time.Timeouts;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import org.apache.ratis.conf.RaftProperties;
@@ -75,8 +75,7 @@ public record SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups,
                 }
                 Runnable send = () -> send(reply);
                 if (pauses) {
-                    CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS, Runnable::run)
-                            .execute(send);
+                    Timeouts.after(pause).execute(send);
                 } else {
                     send.run();
                 }

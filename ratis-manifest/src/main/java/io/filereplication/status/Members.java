@@ -4,12 +4,13 @@ import io.filereplication.FilePath;
 import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.log.Reasons;
+import io.filereplication.time.Callbacks;
+import io.filereplication.time.Timeouts;
 import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -24,7 +25,7 @@ public final class Members {
     private final Supplier<NodeStatus> node;
     private final Function<FilePath, FileStatus> file;
     private final MemberTransport transport;
-    private final Executor application;
+    private final Callbacks callbacks;
 
     /**
      * {@code node} and {@code file} provide the status of {@code self}. Requests to the other members go through {@code
@@ -37,11 +38,22 @@ public final class Members {
             Function<FilePath, FileStatus> file,
             MemberTransport transport,
             Executor application) {
+        this(self, node, file, transport, new Callbacks(application));
+    }
+
+    /** Like the other constructor, with the threads of a group. */
+    @Internal
+    public Members(
+            NodeId self,
+            Supplier<NodeStatus> node,
+            Function<FilePath, FileStatus> file,
+            MemberTransport transport,
+            Callbacks callbacks) {
         this.self = self;
         this.node = node;
         this.file = file;
         this.transport = transport;
-        this.application = application;
+        this.callbacks = callbacks;
     }
 
     /** The status of this node. Sends no request. */
@@ -70,24 +82,22 @@ public final class Members {
         Map<NodeId, CompletableFuture<MemberAnswer<T>>> pending = new TreeMap<>();
         pending.put(self, CompletableFuture.completedFuture(new MemberAnswer.Answered<>(own)));
         for (NodeId other : transport.others()) {
-            pending.computeIfAbsent(
-                    other,
-                    id -> transport
-                            .send(id, request)
-                            .<MemberAnswer<T>>thenApply(reply -> reply.equals(StatusMessages.UNKNOWN_REQUEST)
-                                    ? new MemberAnswer.Silent<>("its release does not support this request")
-                                    : of(id, decode.apply(reply), sender))
-                            .orTimeout(timeout.toNanos(), TimeUnit.NANOSECONDS)
-                            .exceptionally(failure -> new MemberAnswer.Silent<>(reason(failure, timeout))));
+            pending.computeIfAbsent(other, id -> {
+                CompletableFuture<MemberAnswer<T>> response = transport
+                        .send(id, request)
+                        .thenApply(reply -> reply.equals(StatusMessages.UNKNOWN_REQUEST)
+                                ? new MemberAnswer.Silent<>("its release does not support this request")
+                                : of(id, decode.apply(reply), sender));
+                return Timeouts.failAfter(timeout, response)
+                        .exceptionally(failure -> new MemberAnswer.Silent<>(reason(failure, timeout)));
+            });
         }
-        return CompletableFuture.allOf(pending.values().toArray(CompletableFuture[]::new))
-                .thenApplyAsync(
-                        unused -> {
-                            Map<NodeId, MemberAnswer<T>> replies = new TreeMap<>();
-                            pending.forEach((id, reply) -> replies.put(id, reply.join()));
-                            return replies;
-                        },
-                        application);
+        return callbacks.handOver(
+                CompletableFuture.allOf(pending.values().toArray(CompletableFuture[]::new)), unused -> {
+                    Map<NodeId, MemberAnswer<T>> replies = new TreeMap<>();
+                    pending.forEach((id, reply) -> replies.put(id, reply.join()));
+                    return replies;
+                });
     }
 
     /** Treats a reply from another node as no reply: a new node may have the address of a lost member. */

@@ -10,6 +10,7 @@ import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Backoff;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;
 import java.io.IOException;
@@ -46,7 +47,7 @@ public final class ViewFollowers implements ManifestListener {
     /** Waiting for files or for a leader is normal, and is logged only after this time. */
     private static final Duration QUIET_WAIT = Duration.ofMinutes(1);
 
-    private final Executor executor;
+    private final Callbacks threads;
     private final @Nullable Scheduler timer;
     private final Creator creator;
     private final NodeLog log;
@@ -94,11 +95,11 @@ public final class ViewFollowers implements ManifestListener {
     /**
      * Creates an instance without followers.
      *
-     * @param executor runs the passes and the application's callbacks
+     * @param threads runs the passes and the application's callbacks
      * @param timer null: each pass runs at once on the thread that causes it, and a failed pass is repeated with the next change
      */
-    public ViewFollowers(Executor executor, @Nullable Scheduler timer, Creator creator, NodeLog log) {
-        this.executor = executor;
+    public ViewFollowers(Callbacks threads, @Nullable Scheduler timer, Creator creator, NodeLog log) {
+        this.threads = threads;
         this.timer = timer;
         this.creator = creator;
         this.log = log;
@@ -157,7 +158,7 @@ public final class ViewFollowers implements ManifestListener {
         followers.forEach(Follower::pass);
     }
 
-    private boolean tryExecute(Runnable task) {
+    private boolean tryExecute(Executor executor, Runnable task) {
         try {
             executor.execute(task);
             return true;
@@ -215,7 +216,7 @@ public final class ViewFollowers implements ManifestListener {
                 }
                 isBusy = true;
             }
-            if (!tryExecute(() -> passAndRest(rests))) {
+            if (!tryExecute(threads.own(), () -> passAndRest(rests))) {
                 rests.schedule(RETRY.max(), this::rested);
             }
         }
@@ -443,7 +444,7 @@ public final class ViewFollowers implements ManifestListener {
             }
 
             void request() {
-                if (requests.getAndIncrement() == 0 && !tryExecute(this::run)) {
+                if (requests.getAndIncrement() == 0 && !tryExecute(threads.application(), this::run)) {
                     requests.set(0);
                 }
             }

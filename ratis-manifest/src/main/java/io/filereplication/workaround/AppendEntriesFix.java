@@ -1,5 +1,6 @@
 package io.filereplication.workaround;
 
+import io.filereplication.time.Timeouts;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -9,7 +10,6 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
@@ -49,8 +49,8 @@ public final class AppendEntriesFix implements ServerInterceptor {
     /** After this time, the leader is told the truth instead. It then sends the entries again, with growing pauses. */
     private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(1);
 
-    /** Polls the flush index again soon, on the JDK's timer thread. A server can outlive the plugin, and needs the fix until its end. */
-    private static final Executor SOON = CompletableFuture.delayedExecutor(1, TimeUnit.MILLISECONDS, Runnable::run);
+    /** Polls the flush index again soon, on a timer that is never closed. A server can outlive the plugin, and needs the fix until its end. */
+    private static final Executor SOON = Timeouts.after(Duration.ofMillis(1));
 
     private final Supplier<@Nullable RaftServer> server;
     private final Collection<Replacement> replacements = new ConcurrentLinkedQueue<>();

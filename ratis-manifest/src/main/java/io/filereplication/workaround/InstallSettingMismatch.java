@@ -4,13 +4,12 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.Ticker;
+import io.filereplication.time.Timeouts;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
@@ -57,7 +56,7 @@ public final class InstallSettingMismatch extends SnapshotInterceptor {
             NodeLog log) {
         this.expectsChunks = expectsChunks;
         this.server = server;
-        this.afterPause = CompletableFuture.delayedExecutor(pause.toMillis(), TimeUnit.MILLISECONDS, Runnable::run);
+        this.afterPause = Timeouts.after(pause);
         this.time = time;
         this.log = log;
     }

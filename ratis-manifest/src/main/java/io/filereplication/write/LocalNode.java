@@ -7,10 +7,10 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import java.time.InstantSource;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.function.Function;
 
 /**
@@ -26,7 +26,7 @@ import java.util.function.Function;
  * @param health records the successes and failures of puts
  * @param copies default number of voters that hold a file before it is registered; 0: a majority
  * @param scheduler its workers copy and hash files, and do nothing else
- * @param application runs the application's callbacks on our futures. Callbacks may block. Never rejects a task
+ * @param callbacks completes the application's futures
  * @param clock provides the creation time of files
  */
 public record LocalNode(
@@ -40,37 +40,21 @@ public record LocalNode(
         NodeHealth health,
         int copies,
         Scheduler scheduler,
-        Executor application,
+        Callbacks callbacks,
         InstantSource clock) {
     /** Workers that copy and hash the files that are put here. They may block until the writer's queue has capacity. */
     public static final int WORKERS = 4;
     /** Workers of the {@link Combiner}. */
     public static final int BATCH_WORKERS = 2;
 
-    /**
-     * Returns a future for the application that mirrors {@code ours}. The application's callbacks never run on the plugin's own workers. If
-     * the application completes the returned future, {@code ours} is cancelled.
-     */
+    /** Returns a future for the application that mirrors {@code ours}; see {@link Callbacks#handOver}. */
     public <T> CompletableFuture<T> handOver(CompletableFuture<T> ours) {
         return handOver(ours, value -> value);
     }
 
     /** Like {@link #handOver(CompletableFuture)}, with a {@code part} of the value. */
     <T, P> CompletableFuture<P> handOver(CompletableFuture<T> ours, Function<T, P> part) {
-        CompletableFuture<P> theirs = new CompletableFuture<>();
-        var unused = ours.whenComplete((value, failure) -> {
-            if (!theirs.isDone()) {
-                application.execute(() -> {
-                    if (failure == null) {
-                        theirs.complete(part.apply(value));
-                    } else {
-                        theirs.completeExceptionally(failure);
-                    }
-                });
-            }
-        });
-        var unusedToo = theirs.whenComplete((value, failure) -> ours.cancel(false));
-        return theirs;
+        return callbacks.handOver(ours, part);
     }
 
     /** Throws {@link IllegalStateException} on the thread that applies the log. A call that waits for a log entry would wait for itself there. */

@@ -30,6 +30,7 @@ import io.filereplication.status.NodeHealth;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
@@ -139,7 +140,18 @@ public final class OneNodesFiles {
         health = new NodeHealth(() -> true, writer::stalledFor, time);
         Forwarder forwarder = new Forwarder(SELF, () -> voters, this::hold, new PeerHealth(time), time, true);
         node = new LocalNode(
-                SELF, log.manifest, local, puller, writer, holders, forwarder, health, 0, time, Runnable::run, CLOCK);
+                SELF,
+                log.manifest,
+                local,
+                puller,
+                writer,
+                holders,
+                forwarder,
+                health,
+                0,
+                time,
+                new Callbacks(Runnable::run),
+                CLOCK);
         barrier = writer::awaitCurrent;
         files = new LocalFileReplication(node, () -> barrier.get(), trash(new byte[32], Map.of()), time);
         writer.start();

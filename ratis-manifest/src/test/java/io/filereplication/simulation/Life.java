@@ -37,6 +37,7 @@ import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.time.BandwidthLimits;
+import io.filereplication.time.Callbacks;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.Credentials;
 import io.filereplication.write.LocalNode;
@@ -323,7 +324,7 @@ final class Life {
                 nodeHealth,
                 world.copies(),
                 client,
-                callback -> kernel.spawn(process, "callback", callback),
+                new Callbacks(callback -> kernel.spawn(process, "callback", callback)),
                 wallClock());
         barrier = new ReadBarrier(raft::report, raft, manifest::appliedIndex, writer::awaitCurrent, pool(1));
         trash = new TrashRequests(local, credentials(), raft, pool(1), new Random(random.nextLong()));

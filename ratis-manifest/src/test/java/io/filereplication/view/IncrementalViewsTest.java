@@ -18,6 +18,7 @@ import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.Change;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.time.Callbacks;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.lang.reflect.InvocationHandler;
@@ -61,7 +62,7 @@ class IncrementalViewsTest {
         node.startPulling();
         node.storage.viewWatcher = linked::addAll;
         ViewFollowers followers = new ViewFollowers(
-                node.time::execute,
+                new Callbacks(node.time::execute),
                 node.time,
                 empty -> node.local.link(List.of(), empty, new HashSet<>()),
                 NodeLog.of(OneNodesFiles.SELF, null, node.time));

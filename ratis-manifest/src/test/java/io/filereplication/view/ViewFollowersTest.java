@@ -15,6 +15,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.InMemoryFileReplication;
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.ManualScheduler;
 import java.io.File;
 import java.io.IOException;
@@ -48,8 +49,8 @@ class ViewFollowersTest {
     Path directory;
 
     private final ManualScheduler time = new ManualScheduler();
-    private final ViewFollowers followers =
-            new ViewFollowers(time::execute, time, ViewFollowersTest::create, NodeLog.of(SELF, null, time));
+    private final ViewFollowers followers = new ViewFollowers(
+            new Callbacks(time::execute), time, ViewFollowersTest::create, NodeLog.of(SELF, null, time));
 
     private FollowedViews views;
     /** The log index of the last change with the prefix. */

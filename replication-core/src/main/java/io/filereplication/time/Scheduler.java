@@ -76,9 +76,9 @@ public interface Scheduler extends Ticker, AutoCloseable {
         return future.get();
     }
 
-    /** Like {@link CompletableFuture#orTimeout}, so it also works after {@link #close()}. A simulation uses its own time. */
+    /** Like {@link Timeouts#failAfter}, so it also works after {@link #close()}. A simulation uses its own time. */
     default <T> CompletableFuture<T> orTimeout(CompletableFuture<T> future, Duration timeout) {
-        return future.orTimeout(TimeUnit.NANOSECONDS.convert(timeout), TimeUnit.NANOSECONDS);
+        return Timeouts.failAfter(timeout, future);
     }
 
     /** Returns true if a {@link SerialExecutor} may run a task on its caller. Tests return false too, to get the delays of a busy executor. */

@@ -6,7 +6,9 @@ import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.Members;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.NodeStatus.ProcessStatus;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Ticker;
+import io.filereplication.time.Timeouts;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -14,7 +16,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -84,9 +85,9 @@ final class GroupWatch {
         }
         // Starting from a completed future turns a thrown exception into a failed future. Otherwise the page would
         // hang.
-        CompletableFuture<Void> unused = CompletableFuture.completedFuture(TIMEOUT)
-                .thenCompose(members::nodes)
-                .orTimeout(TIMEOUT.plusSeconds(1).toNanos(), TimeUnit.NANOSECONDS)
+        var responses = CompletableFuture.completedFuture(TIMEOUT)
+                .thenCompose(timeout -> Callbacks.forPlugin(members.nodes(timeout)));
+        CompletableFuture<Void> unused = Timeouts.failAfter(TIMEOUT.plusSeconds(1), responses)
                 .exceptionally(failure -> onlyThisNode())
                 .thenAccept(replies -> pending.complete(compare(replies)))
                 .exceptionally(failure -> {
