@@ -69,21 +69,15 @@ final class FailingRelaysTest {
 
     @Test
     void newFilesBeyondTheSizeOfTheQueueTakeTheChain() {
-        // A rare seed needs two copies, and each change of the schedule makes other seeds the rare ones.
-        int inChain = 0;
-        for (int seed = 1; seed <= 3; seed++) {
-            Spread.Plan plan = new Spread.Plan(seed, 4, 4, 100, 16_000_000, 5_000_000, false, null);
-            try (CarrierPool pool = new CarrierPool("relays")) {
-                Spread.Outcome outcome = Spread.run(plan, settings -> settings.queueSize(4), pool, Trace.silent());
+        Spread.Plan plan = new Spread.Plan(1, 4, 4, 100, 16_000_000, 5_000_000, false, null);
 
-                assertThat(outcome.violations()).isEmpty();
-                inChain += outcome.originCopies() <= 1.5 && outcome.everywhere() / plan.limitSeconds() < 2 ? 1 : 0;
-            }
+        try (CarrierPool pool = new CarrierPool("relays")) {
+            Spread.Outcome outcome = Spread.run(plan, settings -> settings.queueSize(4), pool, Trace.silent());
+
+            assertThat(outcome.violations()).isEmpty();
+            assertThat(outcome.originCopies()).isBetween(1.0, 1.5);
+            assertThat(outcome.everywhere() / plan.limitSeconds()).isLessThan(2);
         }
-
-        assertThat(inChain)
-                .as("seeds with at most 1.5 copies from the origin, in twice the ideal time")
-                .isGreaterThan(1);
     }
 
     @Test

@@ -161,14 +161,18 @@ final class Collector {
     /** Ends a use. Deletes the file if that was its last claim, or plans a collection for the end of the other claims. */
     void release(Kept used) {
         kept.release(used);
-        Kept known = isAllowed() ? kept.get(used.name()) : null;
-        if (known == null) {
+        if (kept.get(used.name()) == null || !isAllowed()) {
             return;
         }
+        // The order of a collection: the round, the record, the manifest, and only then the lock of the name.
         long round = host.round().getAsLong();
-        Kept file = losses.review(known);
-        boolean isGone = file.path() != null && !file.isRemoved() && file.isFree(round) && remove(file, round, null);
-        if (!isGone && file.hasFile() && !isSpared(file) && !isNeeded(file, name -> true)) {
+        Kept known = kept.get(used.name());
+        Kept file = known == null ? null : losses.review(known);
+        if (file == null || !file.hasFile() || isNeeded(file, name -> true)) {
+            return;
+        }
+        boolean isGone = !file.isRemoved() && file.isFree(round) && remove(file, round, null);
+        if (!isGone && !isSpared(file)) {
             planFor(List.of(file), file.promisedUntil());
         }
     }
