@@ -115,10 +115,7 @@ final class Contents {
             doubt(sha256, known.stamp());
             doubtPublished(path, sha256);
         }
-        FileEntry registered = parts.manifest().get(path);
-        if (registered != null && registered.hasContentOf(known.entry())) {
-            var unused = parts.host().wanted().verifySoon(registered);
-        }
+        verifySoon(known.entry());
         return false;
     }
 
@@ -184,7 +181,8 @@ final class Contents {
     private void dropSecondName(FileEntry entry, FileStamp atPath) throws StorageException {
         Kept second = kept.get(Names.of(entry));
         if (second != null && second.inode() == atPath.inode()) {
-            var unused = kept.dropDamaged(second);
+            kept.doubt(entry, atPath.inode());
+            var unused = parts.betweenSwitches(() -> kept.dropDamaged(second));
         }
     }
 
@@ -287,11 +285,14 @@ final class Contents {
                 }
             }
         });
-        for (FileEntry entry : doubted) {
-            FileEntry registered = parts.manifest().get(entry.path());
-            if (registered != null && registered.hasContentOf(entry)) {
-                var unused = parts.host().wanted().verifySoon(registered);
-            }
+        doubted.forEach(this::verifySoon);
+    }
+
+    /** Requests a pull for a doubtful published file, if its content is still registered. */
+    private void verifySoon(FileEntry published) {
+        FileEntry registered = parts.manifest().get(published.path());
+        if (registered != null && registered.hasContentOf(published)) {
+            var unused = parts.host().wanted().verifySoon(registered);
         }
     }
 
@@ -447,15 +448,40 @@ final class Contents {
             throw interrupted("Hashing " + path, e);
         }
         if (found == null || !found.digests().whole().equals(sha256)) {
-            if (found != null) {
-                doubt(sha256, found.stamp());
-            }
-            return kept.dropDamaged(file) ? null : hash(file, path, sha256, trust, progress);
+            boolean isDropped = found == null ? kept.dropDamaged(file) : dropDamaged(file, path, found.stamp());
+            return isDropped ? null : hash(file, path, sha256, trust, progress);
         }
         parts.saveDigests(found.digests());
         FileStamp stamp = found.stamp();
         kept.update(file.name(), now -> now.hashed(file, index, path, stamp, trust));
         return found.digests();
+    }
+
+    /**
+     * Deletes a kept file whose hash was wrong, and doubts its other names. Returns false if another file has replaced it.
+     *
+     * <p>The doubt comes first, and stops a switch that has changed no name yet. The rest waits for the running switch, which may publish the file.
+     */
+    private boolean dropDamaged(Kept file, FilePath path, FileStamp damaged) throws StorageException {
+        kept.update(file.name(), now -> now.isFile(file.lastSeen()) ? now.doubted() : now);
+        doubt(file.sha256(), damaged);
+        List<FileEntry> doubted = new ArrayList<>();
+        try {
+            return parts.betweenSwitches(() -> {
+                PublishedFile published = journal.get(path);
+                if (published != null
+                        && !published.isDoubted()
+                        && published.stamp().equals(damaged)
+                        && file.hasContentOf(published.entry())) {
+                    journal.doubt(published); // holds even if the record cannot be written
+                    doubted.add(published.entry());
+                    doubt(published);
+                }
+                return kept.dropDamaged(file);
+            });
+        } finally {
+            doubted.forEach(this::verifySoon);
+        }
     }
 
     /** Returns the digests of an open file that is trusted, and rebuilds them if they are missing. Returns null if that finds damage. */

@@ -140,7 +140,7 @@ final class Journal implements AutoCloseable {
     private long renewAt;
     /** Number of paths that the records after the beginning have taken. The next process needs heap for each. */
     private long takenPaths;
-    /** True if the last fsync failed, so that the disk may not have the last record. */
+    /** True if the last fsync failed, so that the disk may not have the last record, or if that record is revoked. */
     private boolean damaged;
     /** True if {@link #forgetRemoved} has failed since the beginning. */
     private boolean isForgettingDue;
@@ -633,6 +633,16 @@ final class Journal implements AutoCloseable {
         end += length;
         late.forEach(file -> unwritten.remove(file.name(), file));
         changed(record);
+    }
+
+    /** Takes back the last record, which must not have been applied. After a failure, the next record tries again. */
+    void revoke() {
+        damaged = true;
+        try {
+            renew();
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot write a new journal without the last switch; will retry", e);
+        }
     }
 
     /**

@@ -541,14 +541,19 @@ final class KeptFiles {
      * Gives the file its path: by a hard link if its name is claimed, and otherwise by a rename.
      *
      * @param replaces true if the path has a file
+     * @param evenInDoubt true if it is too late to leave the file out of its switch
      */
-    void publish(PublishedFile file, boolean replaces, @Nullable Spare spare) throws StorageException {
+    void publish(PublishedFile file, boolean replaces, @Nullable Spare spare, boolean evenInDoubt)
+            throws StorageException {
         String name = Names.of(file.entry());
         String from = Names.inKept(name);
         locked(name, known -> {
             if (known != null && !known.isFile(file.stamp())) {
-                // A damaged file is dropped without the lock of the switch. Its successor may be another path's file.
+                // A missing file is dropped without the lock of the switch. Its successor may be another path's file.
                 throw new StorageException("The kept bytes of " + file.path() + " were replaced during the switch");
+            }
+            if (known != null && !known.isReadable() && !evenInDoubt) {
+                throw new StorageException("The kept bytes of " + file.path() + " may be corrupt");
             }
             try {
                 if (spare == null && isClaimed(known) && linkOut(name, file, replaces)) {
@@ -620,6 +625,8 @@ final class KeptFiles {
 
     /**
      * Deletes a file whose bytes are gone or do not match its name, whoever claims it. Returns false instead if another file has replaced it.
+     *
+     * <p>Requires the lock of the switches unless the bytes are gone, because a running switch may need the file to complete its change.
      *
      * @param before the record from before the file was opened
      */

@@ -208,7 +208,7 @@ final class Publisher {
         if (given.isEmpty() && taken.isEmpty()) {
             return List.of();
         }
-        List<PublishedFile> removed = run(names, taken);
+        List<PublishedFile> removed = run(names, taken, together);
         given.forEach((file, done) -> {
             StorageException failure = done.failure();
             file.outcome = failure == null ? Outcome.of(Result.PUBLISHED) : Outcome.failed(failure);
@@ -283,10 +283,10 @@ final class Publisher {
         return new TreeMap<>(undeleted);
     }
 
-    private List<PublishedFile> run(Switch names, List<FilePath> taken) throws StorageException {
+    private List<PublishedFile> run(Switch names, List<FilePath> taken, boolean together) throws StorageException {
         List<PublishedFile> removed;
         try {
-            removed = names.run(parts.now(), manifest.appliedIndex(), parts.losses());
+            removed = names.run(parts.now(), manifest.appliedIndex(), parts.losses(), together);
         } catch (StorageException e) {
             taken.forEach(path -> noteRemoval(path, e));
             throw e;
@@ -365,7 +365,7 @@ final class Publisher {
             }
             if (!taken.isEmpty()) {
                 attributes.record();
-                run(names, taken).forEach(file -> removals.put(file.path(), new Removal(file, false)));
+                run(names, taken, false).forEach(file -> removals.put(file.path(), new Removal(file, false)));
             }
             return paths.stream().map(removals::get).toList();
         } finally {
@@ -459,8 +459,7 @@ final class Publisher {
          */
         boolean isReady() {
             if (stamp == null && outcome == null) {
-                outcome = Outcome.failed(
-                        new StorageException("The kept bytes of " + entry.version() + " are gone or may be corrupt"));
+                outcome = Outcome.failed(Switch.notKept(entry));
             }
             return outcome == null;
         }

@@ -39,6 +39,9 @@ import org.slf4j.LoggerFactory;
  * After a later crash, {@link #finish} repeats steps 3 and 4. So step 4 needs no fsync of its directories. {@code SwitchCrashTest} shows
  * why each other fsync is needed.
  *
+ * <p>The fsyncs take time, so a change of several paths checks its kept files again after step 2, and revokes the record if one is gone or in
+ * doubt. From step 3 on, such a change is completed: a hash that finds damage waits for the switch, and then has the published file repaired.
+ *
  * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to
  * {@code kept/} in step 3, so its path is empty until step 4. Copying the old file would fail on a full disk, and for a file that cannot be
  * read.
@@ -334,17 +337,20 @@ final class Switch {
      * has its name stays published, and the removal is tried again.
      *
      * @param appliedIndex the manifest's applied index on this node
+     * @param together true if the paths belong to one change
      * @return the files that lost their path and were not replaced
      */
-    List<PublishedFile> run(long nowMillis, long appliedIndex, Losses losses) throws StorageException {
+    List<PublishedFile> run(long nowMillis, long appliedIndex, Losses losses, boolean together)
+            throws StorageException {
         try {
-            return change(nowMillis, appliedIndex, losses);
+            return change(nowMillis, appliedIndex, losses, together);
         } finally {
             copies.forEach(kept::release);
         }
     }
 
-    private List<PublishedFile> change(long nowMillis, long appliedIndex, Losses losses) throws StorageException {
+    private List<PublishedFile> change(long nowMillis, long appliedIndex, Losses losses, boolean together)
+            throws StorageException {
         journal.begin(taken);
         findTaken();
         keepOldFiles(false);
@@ -352,7 +358,11 @@ final class Switch {
                 nowMillis, appliedIndex, given.stream().map(file -> file.file).toList(), List.copyOf(taken));
         losses.leaving(journal.leaving(record));
         journal.write(record);
-        changeNames();
+        boolean isIndivisible = together && given.size() + taken.size() > 1;
+        if (isIndivisible) {
+            revokeUnlessAllKept();
+        }
+        changeNames(isIndivisible);
         List<PublishedFile> lost = new ArrayList<>();
         for (FilePath path : taken) {
             PublishedFile file = journal.get(path);
@@ -364,6 +374,23 @@ final class Switch {
         journal.apply(record);
         doubtFailures();
         return lost;
+    }
+
+    private void revokeUnlessAllKept() throws StorageException {
+        try {
+            for (Given file : given) {
+                if (!file.isThere && !file.file.stamp().equals(kept.stat(Names.of(file.file.entry())))) {
+                    throw notKept(file.file.entry());
+                }
+            }
+        } catch (StorageException e) {
+            journal.revoke();
+            throw e;
+        }
+    }
+
+    static StorageException notKept(FileEntry entry) {
+        return new StorageException("The kept bytes of " + entry.version() + " are gone or may be corrupt");
     }
 
     /**
@@ -429,7 +456,7 @@ final class Switch {
         }
         last.findTaken().forEach((path, seen) -> last.doubtRestored(seen, before.getOrDefault(path, List.of())));
         last.keepOldFiles(true);
-        last.changeNames();
+        last.changeNames(true);
         last.doubtFailures();
         last.copies.forEach(kept::release);
     }
@@ -500,8 +527,12 @@ final class Switch {
 
     // Steps 3 and 4.
 
-    /** Failures here are logged. This process or the next one repeats the failed parts. */
-    private void changeNames() {
+    /**
+     * Failures here are logged. This process or the next one repeats the failed parts.
+     *
+     * @param isIndivisible false if a file that is in doubt by now can be left out
+     */
+    private void changeNames(boolean isIndivisible) {
         moveOldFiles();
         Set<String> pruned = new LinkedHashSet<>();
         for (Old file : old.values()) {
@@ -533,7 +564,7 @@ final class Switch {
                 if (file.isThere) {
                     kept.published(Names.of(file.file.entry()));
                 } else {
-                    kept.publish(file.file, before != null && before.moveTo == null, file.spare);
+                    kept.publish(file.file, before != null && before.moveTo == null, file.spare, isIndivisible);
                 }
             } catch (StorageException e) {
                 file.failure = e;

@@ -320,12 +320,12 @@ final class ReuseTest {
     void aFileThatIsReplacedByALinkDuringItsSwitchIsNotPublished() throws Exception {
         register(B, C);
         assertThat(receive(B) && receive(C)).isTrue();
-        disk.rot(Names.inKept(Names.of(C)), 0);
         disk.watch(new MemoryDisk.Watcher() {
             @Override
             public void changed(MemoryDisk now) {
                 if (now.bytes("a") == null) {
                     now.watch(null);
+                    assertThatCode(() -> now.delete(Names.inKept(Names.of(C)))).doesNotThrowAnyException();
                     assertThatCode(() -> store.rehash(C, bytes -> {})).doesNotThrowAnyException();
                 }
             }

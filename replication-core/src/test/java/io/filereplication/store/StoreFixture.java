@@ -26,6 +26,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 
 /** Shared by the tests of the store: a manifest, a clock that stands still, entries and their bytes. */
 public final class StoreFixture {
@@ -60,6 +61,9 @@ public final class StoreFixture {
     /** The files of unfinished changes. */
     final List<FileEntry> awaited = new ArrayList<>();
 
+    /** The files for which the store has requested a hash. No puller takes them. */
+    final List<FileEntry> toVerify = new CopyOnWriteArrayList<>();
+
     Store open(Disk disk) throws StorageException {
         StoreHost host = new StoreHost(
                 GROUP,
@@ -69,6 +73,12 @@ public final class StoreFixture {
                     @Override
                     public boolean wants(FileEntry entry) {
                         return wantsAll || entry.originNodeId().equals(SELF);
+                    }
+
+                    @Override
+                    public boolean verifySoon(FileEntry entry) {
+                        toVerify.add(entry);
+                        return StoreHost.Wanted.super.verifySoon(entry);
                     }
 
                     @Override
