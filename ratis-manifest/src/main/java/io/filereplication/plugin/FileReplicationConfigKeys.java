@@ -36,6 +36,18 @@ import org.apache.ratis.util.TimeDuration;
 public interface FileReplicationConfigKeys {
     String PREFIX = "file.replication";
 
+    /**
+     * Sets the keys of Ratis whose defaults do not suit a long-running server, unless they are set already: longer
+     * election timeouts, faster retries, automatic snapshots, and a purged log with a small cache. "Settings" in
+     * docs/reference.md lists the values. Call this after your own settings.
+     *
+     * <p>The keys apply to all groups of the server. If your state machine takes snapshots, it must also be able to
+     * install one, because the log is purged even while a member is down.
+     */
+    static void applyRecommended(RaftProperties properties) {
+        RecommendedSettings.applyTo(properties);
+    }
+
     /** Lets a node listen beyond loopback without mutual TLS. By default, such a node uses TLS from the secret. */
     String INSECURE_NETWORK_KEY = ServerPorts.INSECURE_NETWORK_KEY;
 

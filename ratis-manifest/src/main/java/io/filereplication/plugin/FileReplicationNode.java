@@ -29,7 +29,6 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.UnaryOperator;
-import java.util.stream.Stream;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
@@ -467,22 +466,7 @@ public final class FileReplicationNode implements AutoCloseable {
             InetSocketAddress stream = NetUtils.createSocketAddr(listening.getDataStreamAddress());
             NettyConfigKeys.DataStream.setHost(settings, stream.getHostString());
             NettyConfigKeys.DataStream.setPort(settings, stream.getPort());
-            // By default, Ratis starts an election after 150 ms of silence, which is shorter than a pause of a busy
-            // machine.
-            if (Stream.of(
-                            RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY,
-                            RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY,
-                            RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MIN_KEY,
-                            RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MAX_KEY)
-                    .allMatch(key -> settings.get(key) == null)) {
-                settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "1s");
-                settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "2s");
-            }
-            // A leader of Ratis 3.3.0 spins between two heartbeats to an unreachable member, until that counts as slow.
-            settings.setIfUnset(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
-            // By default, a leader that has had 30 errors pauses 5 s after each message, also after the first ones that
-            // a returning member gets.
-            settings.setIfUnset(RaftServerConfigKeys.Log.Appender.RETRY_POLICY_KEY, "1ms,10, 1s,1000000000");
+            FileReplicationConfigKeys.applyRecommended(settings);
             if (!Epoll.isAvailable()) {
                 // As with noexec on the temporary directory. Ratis would fall back too, but with a stack trace in the
                 // log.
@@ -490,24 +474,7 @@ public final class FileReplicationNode implements AutoCloseable {
                 settings.setIfUnset(NettyConfigKeys.DataStream.Server.USE_EPOLL_KEY, "false");
                 settings.setIfUnset(NettyConfigKeys.DataStream.Client.USE_EPOLL_KEY, "false");
             }
-            // By default, Ratis reports every 5 s that a member is unreachable.
-            settings.setIfUnset(GrpcConfigKeys.Server.LOG_MESSAGE_BATCH_DURATION_KEY, "1min");
-            // By default, Ratis takes no snapshots and never purges the log. Each entry that is not purged needs heap.
-            settings.setIfUnset(RaftServerConfigKeys.Snapshot.AUTO_TRIGGER_ENABLED_KEY, "true");
-            settings.setIfUnset(RaftServerConfigKeys.Snapshot.AUTO_TRIGGER_THRESHOLD_KEY, SNAPSHOT_ENTRIES);
-            // With Ratis's default gap of 1,024 entries, a request for a snapshot may return an older one, or index 0
-            // and no snapshot.
-            settings.setIfUnset(RaftServerConfigKeys.Snapshot.CREATION_GAP_KEY, "1");
-            settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_UPTO_SNAPSHOT_INDEX_KEY, "true");
-            // Ratis's default of 1,024 entries can be 4 GB.
-            settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_GAP_KEY, "1");
-            // By default, Ratis keeps 200 MB of the log in the heap.
-            settings.setIfUnset(RaftServerConfigKeys.Log.SEGMENT_SIZE_MAX_KEY, "8MB");
-            settings.setIfUnset(RaftServerConfigKeys.Log.SEGMENT_CACHE_NUM_MAX_KEY, "2");
             return settings;
         }
-
-        /** Number of log entries in which the manifest writes two snapshots. */
-        private static final String SNAPSHOT_ENTRIES = "200000";
     }
 }
