@@ -49,10 +49,12 @@
     <awaitility.version>4.3.0</awaitility.version>
     <aws-sdk.version>2.61.4</aws-sdk.version>
     <duckdb.version>1.5.6.0</duckdb.version>
+    <hadoop.version>3.5.0</hadoop.version>
     <jackson.version>2.19.2</jackson.version>
     <jimfs.version>1.3.1</jimfs.version>
     <junit.version>6.1.3</junit.version>
     <kubernetes-model.version>7.4.0</kubernetes-model.version>
+    <parquet.version>1.17.1</parquet.version>
     <rocksdb.version>11.8.1</rocksdb.version>
     <sqlite.version>3.53.4.0</sqlite.version>
 
@@ -279,6 +281,37 @@
         <groupId>software.amazon.awssdk</groupId>
         <artifactId>s3</artifactId>
         <version>${aws-sdk.version}</version>
+      </dependency>
+      <!-- Without the compression libraries, which the tests do not use. -->
+      <dependency>
+        <groupId>org.apache.parquet</groupId>
+        <artifactId>parquet-hadoop</artifactId>
+        <version>${parquet.version}</version>
+        <exclusions>
+          <exclusion>
+            <groupId>com.github.luben</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+          <exclusion>
+            <groupId>io.airlift</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+          <exclusion>
+            <groupId>org.xerial.snappy</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+        </exclusions>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.hadoop</groupId>
+        <artifactId>hadoop-client-api</artifactId>
+        <version>${hadoop.version}</version>
+        <exclusions>
+          <exclusion>
+            <groupId>*</groupId>
+            <artifactId>*</artifactId>
+          </exclusion>
+        </exclusions>
       </dependency>
       <dependency>
         <groupId>org.duckdb</groupId>

@@ -79,6 +79,17 @@
       <artifactId>s3</artifactId>
       <scope>test</scope>
     </dependency>
+    <!-- A writer of Parquet files. Its signatures name Hadoop's classes. -->
+    <dependency>
+      <groupId>org.apache.parquet</groupId>
+      <artifactId>parquet-hadoop</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.hadoop</groupId>
+      <artifactId>hadoop-client-api</artifactId>
+      <scope>test</scope>
+    </dependency>
     <!-- Check the files in docs/deploy. -->
     <dependency>
       <groupId>com.fasterxml.jackson.dataformat</groupId>
@@ -314,22 +325,9 @@
       <!-- Runs S3ClientsIT. docs/internals/campaigns.md has the command. -->
       <id>s3-clients</id>
       <properties>
-        <hadoop.version>3.5.0</hadoop.version>
         <aws-sdk.version>2.59.7</aws-sdk.version>
       </properties>
       <dependencies>
-        <dependency>
-          <groupId>org.apache.hadoop</groupId>
-          <artifactId>hadoop-client-api</artifactId>
-          <version>${hadoop.version}</version>
-          <scope>test</scope>
-          <exclusions>
-            <exclusion>
-              <groupId>*</groupId>
-              <artifactId>*</artifactId>
-            </exclusion>
-          </exclusions>
-        </dependency>
         <dependency>
           <groupId>org.apache.hadoop</groupId>
           <artifactId>hadoop-client-runtime</artifactId>

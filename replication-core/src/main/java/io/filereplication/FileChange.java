@@ -1,10 +1,12 @@
 package io.filereplication;
 
 import java.io.IOException;
+import java.io.OutputStream;
 import java.nio.ByteBuffer;
 import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
@@ -49,8 +51,45 @@ public interface FileChange extends AutoCloseable {
             throws IOException, StorageException;
 
     /**
+     * Puts the bytes that {@code writer} writes to a stream, for example with a Parquet, Avro or ZIP library. Blocks.
+     *
+     * <pre>{@code
+     * change.write(FilePath.of("sales/1.csv.gz"), Attributes.NONE, out -> {
+     *     try (OutputStream zipped = new GZIPOutputStream(out)) {
+     *         zipped.write(rows);
+     *     }
+     * });
+     * }</pre>
+     *
+     * <p>The file is added to the change only if the writer returns normally, whether or not it has closed the stream.
+     *
+     * @throws IOException if the writer throws it
+     * @throws StorageException if the disk rejects the bytes, even if the writer has caught the stream's exception
+     */
+    default FileChange write(FilePath path, Attributes attributes, StreamWriter writer)
+            throws IOException, StorageException {
+        Objects.requireNonNull(attributes, "attributes");
+        Objects.requireNonNull(writer, "writer");
+        try (NewFile file = create(path, 0)) {
+            new NewFileStream(path, file).fill(writer);
+            file.finish(attributes);
+        }
+        return this;
+    }
+
+    /** Produces the content of a file; see {@link #write}. */
+    @FunctionalInterface
+    interface StreamWriter {
+        /**
+         * Writes the complete content. The stream is buffered, and is valid only during this call, so close or flush
+         * everything that wraps it before you return.
+         */
+        void writeTo(OutputStream out) throws IOException;
+    }
+
+    /**
      * Begins a put whose bytes the program writes piece by piece, for example as they arrive from a network. No thread waits between two
-     * pieces.
+     * pieces. Finish or close the file before the commit.
      *
      * @param sizeHint the expected size in bytes, for which disk space is reserved; 0 if unknown
      */
@@ -60,7 +99,7 @@ public interface FileChange extends AutoCloseable {
 
     /** A file that is being written; see {@link #create}. Used by one thread at a time, like its change. */
     interface NewFile extends AutoCloseable {
-        /** Appends all remaining bytes. Blocks while the disk writes them. */
+        /** Appends all remaining bytes. Blocks while the disk writes them. A failure of the disk closes the file. */
         void write(ByteBuffer bytes) throws StorageException;
 
         /** Adds the file to the change, and returns the digest of its bytes. Call this once. */
@@ -193,6 +232,7 @@ public interface FileChange extends AutoCloseable {
      * @throws ChangeRefusedException if the change was rejected. It had no effect
      * @throws OutcomeUnknownException if the outcome is not known yet. Also if the change has taken effect, but this node has skipped it with a
      *     snapshot that no longer shows its entries
+     * @throws IllegalStateException if a file of {@link #create} is neither finished nor closed. The change stays open
      * @throws InterruptedException the change is then cancelled; see {@link FileReplication}
      */
     List<FileEntry> commit() throws IOException, StorageException, InterruptedException;
@@ -203,7 +243,7 @@ public interface FileChange extends AutoCloseable {
      */
     CompletableFuture<List<FileEntry>> commitAsync();
 
-    /** Drops a change that was not committed. Idempotent. */
+    /** Drops a change that was not committed, and closes its unfinished files. Idempotent. */
     @Override
     void close();
 }

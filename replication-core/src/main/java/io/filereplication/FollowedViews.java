@@ -17,7 +17,8 @@ import java.time.Duration;
  * for a later view. While leases keep {@value #MAX_VIEWS} views, no new one is made.
  *
  * <p>The last view keeps serving while the node is behind, has no leader or is closed, and while the disk rejects new views. A failure
- * is logged and retried.
+ * is logged and retried. The delay counts in the node's {@code stale_seconds}, and a failure that lasts for 10 s is the
+ * problem {@link Problem.Code#VIEWS_STALLED}.
  *
  * <p>Thread-safe.
  */
@@ -27,7 +28,7 @@ public interface FollowedViews extends AutoCloseable {
 
     /**
      * Returns a lease of the newest view. Waits only while there is no view yet; otherwise it does no I/O. The view may still lack a change
-     * that has just been committed: {@link FileReplication.View#files} tells.
+     * that has just been committed: {@link #acquireCurrent} waits for it.
      *
      * @throws StorageException if there is no view yet. The kind is {@link StorageException.Kind#BUSY} after {@code timeout}, and the message
      *     names the obstacle. A failure of the disk and a closed node are reported at once. The kind is {@link StorageException.Kind#NO_LINKS} if the
@@ -35,6 +36,20 @@ public interface FollowedViews extends AutoCloseable {
      * @throws IllegalStateException after {@link #close}
      */
     Lease acquire(Duration timeout) throws StorageException, InterruptedException;
+
+    /**
+     * Returns a lease of a view with every change that was committed before this call, on any member. Costs one
+     * {@link FileReplication#awaitCurrent}, and waits until the files are on this node. If no file with the prefix has
+     * changed, the view is the existing one, with its earlier log index.
+     *
+     * @throws StorageException if there is no such view after {@code timeout}. The message names the obstacle, and the
+     *     kind is {@link StorageException.Kind#BUSY} if a quorum or a file is missing. A closed node and
+     *     {@link StorageException.Kind#NO_LINKS} are reported at once
+     * @throws IllegalStateException after {@link #close}, or in a {@link ManifestListener}
+     */
+    default Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException {
+        throw new UnsupportedOperationException("acquireCurrent");
+    }
 
     /**
      * Adds a callback that runs after each new view, and once for the view that exists already. It can {@link #acquire} that view or a newer
@@ -52,7 +67,10 @@ public interface FollowedViews extends AutoCloseable {
     @Override
     void close();
 
-    /** Keeps one view on the disk. Several threads may share a lease. */
+    /**
+     * Keeps one view on the disk. Several threads may share a lease. Open and list files only while the lease is open.
+     * A file that is already open or mapped stays readable afterwards, and keeps its content and its disk space.
+     */
     interface Lease extends AutoCloseable {
         /** The view's directory. Each file has its complete path below it, with the prefix. Never write there. */
         Path directory();

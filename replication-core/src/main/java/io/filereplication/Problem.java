@@ -65,6 +65,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         S3_KEYS_REJECTED("the-file-of-s3-keys-is-rejected"),
         RECOVERY_INTERRUPTED("recover-from-the-permanent-loss-of-the-quorum"),
         FILE_GROUP_REMOVED("the-file-group-was-removed"),
+        VIEWS_STALLED("followed-views-do-not-advance"),
         /** The problem is the application's own, or its member has release 0.3.0 or older, or a code that this build does not know. */
         UNKNOWN("problem-codes");
 

@@ -110,8 +110,12 @@ public class InMemoryFileReplication implements FileReplication {
 
     private final Map<FilePath, CompletableFuture<FileEntry>> awaited = new HashMap<>();
     private final NodeLog log = NodeLog.of(SELF, null, System::nanoTime);
-    private final ViewFollowers followers =
-            new ViewFollowers(new Callbacks(Runnable::run), null, InMemoryFileReplication::createDirectory, log);
+    private final ViewFollowers followers = new ViewFollowers(
+            new Callbacks(Runnable::run),
+            null,
+            InMemoryFileReplication::createDirectory,
+            () -> awaitCurrent().thenApply(current -> manifest.appliedIndex()),
+            log);
     /** Events are queued under this object's lock, which gives them their order, and delivered without it. */
     private final Queue<Runnable> deliveries = new ConcurrentLinkedQueue<>();
 
@@ -370,7 +374,7 @@ public class InMemoryFileReplication implements FileReplication {
                 (next, shown) -> shown != null
                                 && shown.files().equals(manifest.list(prefix).entries())
                         ? null
-                        : copy(prefix, next));
+                        : copy(prefix, next.directory()));
     }
 
     @Override
@@ -572,36 +576,24 @@ public class InMemoryFileReplication implements FileReplication {
         }
 
         @Override
-        public NewFile create(FilePath path, long sizeHint) {
-            requireNew(path);
+        protected NewFile beginFile(FilePath path, long sizeHint) {
+            List<ByteString> pieces = new ArrayList<>();
             return new NewFile() {
-                /** Null after the end. */
-                private @Nullable List<ByteString> pieces = new ArrayList<>();
-
-                private List<ByteString> pieces() {
-                    if (pieces == null) {
-                        throw new IllegalStateException("The put of " + path + " has ended");
-                    }
-                    return pieces;
-                }
-
                 @Override
                 public void write(ByteBuffer bytes) {
-                    pieces().add(ByteString.copyFrom(bytes));
+                    pieces.add(ByteString.copyFrom(bytes));
                 }
 
                 @Override
                 public Sha256 finish(Attributes attributes) {
-                    requireNew(path);
-                    Content content = Content.of(ByteString.copyFrom(pieces()));
-                    close();
+                    Content content = Content.of(ByteString.copyFrom(pieces));
                     add(path, content, clock.instant(), attributes);
                     return content.digests().whole();
                 }
 
                 @Override
                 public void close() {
-                    pieces = null;
+                    pieces.clear();
                 }
             };
         }

@@ -73,6 +73,7 @@ public final class LocalFileReplication extends Writes {
                 node.callbacks(),
                 node.scheduler(),
                 directory -> node.files().link(List.of(), directory, new HashSet<>()),
+                this::currentIndex,
                 log);
         node.manifest().addListener(followers);
         node.files().watchPublished(followers::published);
@@ -257,6 +258,16 @@ public final class LocalFileReplication extends Writes {
                 prefix,
                 directory,
                 new IncrementalViews(node.manifest(), node.puller()::wants, beginView(prefix), prefix));
+    }
+
+    private CompletableFuture<Long> currentIndex() {
+        node.checkMayBlock();
+        return barrier.get().thenApply(current -> node.manifest().appliedIndex());
+    }
+
+    /** The followed views, for the status of this node. */
+    public ViewFollowers followers() {
+        return followers;
     }
 
     @Override

@@ -54,6 +54,7 @@ record GroupMonitor(
         try {
             RaftServer.Division division = context.running();
             raft.health.update(sample(division));
+            raft.health.updateViews(files.replication.followers().lag());
             files.puller.followsLog(raft.health.isFit());
             if (division != null) {
                 ListenerFix.apply(division, context.scheduler()::executeSoon);

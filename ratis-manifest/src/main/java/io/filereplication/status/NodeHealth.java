@@ -62,6 +62,7 @@ public final class NodeHealth {
     private final TreeMap<Long, Long> marks = new TreeMap<>();
 
     private long staleSeconds;
+    private long viewLagSeconds;
     private long seenIndex;
     private boolean needsProbe;
     private long passedProbes;
@@ -136,6 +137,11 @@ public final class NodeHealth {
         return stages.computeIfAbsent(stage, first -> new Stall()).update(position, hasWork);
     }
 
+    /** Records how far the followed views are behind. Their readers get old files even if the storage root is current. */
+    public synchronized void updateViews(Duration lag) {
+        viewLagSeconds = lag.toSeconds();
+    }
+
     private long secondsBehind(Sample now) {
         marks.putIfAbsent(
                 now.committed(),
@@ -207,7 +213,7 @@ public final class NodeHealth {
         all.put(WRITES_FAILING, writeProblem().isPresent() ? 1L : 0L);
         synchronized (this) {
             all.put(DISK_FAILING, diskProblem().isPresent() ? 1L : 0L);
-            all.put(STALE_SECONDS, staleSeconds);
+            all.put(STALE_SECONDS, Math.max(staleSeconds, viewLagSeconds));
             stages.forEach((name, stall) -> all.put(name + "_stalled_seconds", (long) stall.seconds()));
         }
         return all;

@@ -133,7 +133,7 @@ public final class IncrementalViews implements ViewFollowers.Source {
 
     /** Keeps its log index until the files of that index are here, so files that are rewritten faster than they arrive do not stop the views. */
     @Override
-    public @Nullable View make(Path directory, @Nullable View shown) throws StorageException, IOException {
+    public @Nullable View make(ViewFollowers.NextView next, @Nullable View shown) throws StorageException, IOException {
         View changed = pending.poll(null, this::readChanges);
         if (changed == null) {
             throw new StorageException(StorageException.Kind.BUSY, pending.obstacle());
@@ -144,6 +144,7 @@ public final class IncrementalViews implements ViewFollowers.Source {
             if (before != null && differing.isEmpty() && before.view().excluded() == changed.excluded()) {
                 return null;
             }
+            Path directory = next.directory();
             build(
                     directory,
                     merge(differing),

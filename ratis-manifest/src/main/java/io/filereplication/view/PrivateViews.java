@@ -172,12 +172,15 @@ final class PrivateViews {
     }
 
     /** Returns the free name for the next view. */
-    Path next() throws IOException {
+    Path next() {
+        return directory.resolve(VIEW + ++lastNumber);
+    }
+
+    void requireBelowLimit() throws IOException {
         if (list(directory, VIEW_NAME).size() >= FollowedViews.MAX_VIEWS) {
             throw new IOException(
                     FollowedViews.MAX_VIEWS + " views are in use or cannot be deleted: close each lease after reading");
         }
-        return directory.resolve(VIEW + ++lastNumber);
     }
 
     static boolean isSpare(Path tree) {

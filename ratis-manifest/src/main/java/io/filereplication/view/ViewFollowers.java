@@ -6,6 +6,7 @@ import io.filereplication.FileReplication.View;
 import io.filereplication.FollowedViews;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
@@ -16,17 +17,23 @@ import io.filereplication.time.Scheduler.Cancellable;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -46,10 +53,13 @@ public final class ViewFollowers implements ManifestListener {
     private static final int REST_FACTOR = 3;
     /** Waiting for files or for a leader is normal, and is logged only after this time. */
     private static final Duration QUIET_WAIT = Duration.ofMinutes(1);
+    /** A shorter failure, such as a burst of slow readers, is not reported as a problem. */
+    private static final Duration MIN_STALL = Duration.ofSeconds(10);
 
     private final Callbacks threads;
     private final @Nullable Scheduler timer;
     private final Creator creator;
+    private final Supplier<CompletableFuture<Long>> barrier;
     private final NodeLog log;
     private final List<Follower> followers = new CopyOnWriteArrayList<>();
     private volatile boolean isNodeClosed;
@@ -60,14 +70,22 @@ public final class ViewFollowers implements ManifestListener {
         void create(Path directory) throws StorageException;
     }
 
+    /** The place of the next view. */
+    @FunctionalInterface
+    public interface NextView {
+        /** Returns a path that does not exist yet. Throws at the limit of views, so call this only if a view is needed. */
+        Path directory() throws IOException;
+    }
+
     /** Makes the views of one prefix. */
     public interface Source {
         /**
-         * Makes a view in the new {@code directory}, or returns null if it would equal {@code shown}. Throws {@link
-         * StorageException.Kind#BUSY} instead of waiting for a file or a leader.
+         * Makes a view at {@code next}, or returns null if it would equal {@code shown}. Throws {@link
+         * StorageException.Kind#BUSY} instead of waiting for a file or a leader. Only the call after such a failure may use
+         * a log index that is older than the call.
          */
         @Nullable
-        View make(Path directory, @Nullable View shown) throws StorageException, IOException;
+        View make(NextView next, @Nullable View shown) throws StorageException, IOException;
 
         /** Notes an edit with the prefix; null if any file may have changed. The apply thread calls this method, so it must not block. */
         default void note(@Nullable Edit edit) {}
@@ -93,15 +111,32 @@ public final class ViewFollowers implements ManifestListener {
     record Made(Path directory, View view) {}
 
     /**
+     * The passes up to the next successful one.
+     *
+     * @param dueNanos the time of the first event that needed a pass
+     * @param index the resulting view includes at least this log index
+     * @param fault the last failure that was more than a wait for a file or a leader
+     */
+    private record Attempt(
+            long dueNanos, long index, @Nullable StorageException fault) {}
+
+    /**
      * Creates an instance without followers.
      *
      * @param threads runs the passes and the application's callbacks
      * @param timer null: each pass runs at once on the thread that causes it, and a failed pass is repeated with the next change
+     * @param barrier supplies a log index that this node has applied, and that includes all earlier commits
      */
-    public ViewFollowers(Callbacks threads, @Nullable Scheduler timer, Creator creator, NodeLog log) {
+    public ViewFollowers(
+            Callbacks threads,
+            @Nullable Scheduler timer,
+            Creator creator,
+            Supplier<CompletableFuture<Long>> barrier,
+            NodeLog log) {
         this.threads = threads;
         this.timer = timer;
         this.creator = creator;
+        this.barrier = barrier;
         this.log = log;
     }
 
@@ -113,6 +148,25 @@ public final class ViewFollowers implements ManifestListener {
         followers.add(follower);
         follower.wake();
         return follower;
+    }
+
+    /** The longest time for which a follower has been waiting for its next view. Never blocks. */
+    public Duration lag() {
+        return followers.stream()
+                .map(Follower::lag)
+                .max(Comparator.naturalOrder())
+                .orElse(Duration.ZERO);
+    }
+
+    /** The problem of the first follower that keeps failing. Missing files and leaders have their own reports. Never blocks. */
+    public Optional<Problem> problem() {
+        return followers.stream()
+                .flatMap(follower -> follower.problem().stream())
+                .findFirst();
+    }
+
+    private long nanoTime() {
+        return timer == null ? 0 : timer.nanoTime();
     }
 
     private void warn(String sentence) {
@@ -179,15 +233,22 @@ public final class ViewFollowers implements ManifestListener {
 
         private Duration retryPause = Duration.ZERO;
         private @Nullable Cancellable retry;
-        private long failingSinceNanos;
         private boolean isDeleted;
 
-        /** Guards the next four fields. The apply thread takes this lock, so it is not the object that the application holds. */
+        /** Guards the fields up to {@link #readers}. The apply thread takes this lock, so it is not the object that the application holds. */
         private final Object monitor = new Object();
         /** True from the start of a pass until the end of the rest that follows it. */
         private boolean isBusy;
         /** True if something has changed since the last pass began. */
         private boolean isDue;
+        /** The time at which {@link #isDue} became true. */
+        private long dueNanos;
+        /** Null after a successful pass. */
+        private @Nullable Attempt attempt;
+        /** The highest log index that a reader has waited for. This node has applied it. */
+        private long wantedIndex = -1;
+        /** The current view has all changes up to this log index, which can be later than the view's own. */
+        private long checkedIndex = -1;
         /** Is also read without the lock. */
         private volatile @Nullable Made current;
         /** The number of leases of each view that has any. Only the current view gets new ones, so an unused view stays unused. */
@@ -210,6 +271,7 @@ public final class ViewFollowers implements ManifestListener {
                 return;
             }
             synchronized (monitor) {
+                dueNanos = isDue ? dueNanos : rests.nanoTime();
                 isDue = true;
                 if (isBusy) {
                     return;
@@ -270,16 +332,38 @@ public final class ViewFollowers implements ManifestListener {
             }
         }
 
+        private Attempt beginPass() {
+            StorageException last = failure;
+            synchronized (monitor) {
+                if (attempt == null) {
+                    attempt = new Attempt(dueNanos, wantedIndex, null);
+                } else if (last != null && last.kind() != StorageException.Kind.BUSY) {
+                    attempt = new Attempt(attempt.dueNanos(), wantedIndex, last); // the source starts anew
+                }
+                return attempt;
+            }
+        }
+
         private boolean refresh() {
+            Attempt running = beginPass();
             try {
                 removeUnused();
                 Made before = current;
                 Path directory = views.next();
-                View view = source.make(directory, before == null ? null : before.view());
-                if (view != null) {
-                    synchronized (monitor) {
+                NextView next = () -> {
+                    views.requireBelowLimit();
+                    return directory;
+                };
+                View view = source.make(next, before == null ? null : before.view());
+                synchronized (monitor) {
+                    attempt = null;
+                    checkedIndex = Math.max(checkedIndex, running.index());
+                    if (view != null) {
                         current = new Made(directory, view);
+                        checkedIndex = Math.max(checkedIndex, view.logIndex());
                     }
+                }
+                if (view != null) {
                     removeUnused();
                 }
                 // A view that had to wait has the log index of an earlier pass, and lacks the changes since.
@@ -302,13 +386,31 @@ public final class ViewFollowers implements ManifestListener {
                 removeUnused(); // frees the space at once if the disk is full
             }
             failure = why;
-            long now = timer == null ? 0 : timer.nanoTime();
-            failingSinceNanos = retryPause.isZero() ? now : failingSinceNanos;
-            if (why.kind() != StorageException.Kind.BUSY || now - failingSinceNanos >= QUIET_WAIT.toNanos()) {
+            if (why.kind() != StorageException.Kind.BUSY || lag().compareTo(QUIET_WAIT) >= 0) {
                 log.failure(LOG, "no new view of '{}' was made; will retry. {}", prefix, why.getMessage());
             }
             retryPause = RETRY.after(retryPause);
             retry = timer == null ? null : timer.schedule(retryPause, this::wake);
+        }
+
+        Duration lag() {
+            synchronized (monitor) {
+                if (attempt != null) {
+                    return Duration.ofNanos(nanoTime() - attempt.dueNanos());
+                }
+                return isDue ? Duration.ofNanos(nanoTime() - dueNanos) : Duration.ZERO;
+            }
+        }
+
+        Optional<Problem> problem() {
+            StorageException fault;
+            synchronized (monitor) {
+                fault = attempt == null || lag().compareTo(MIN_STALL) < 0 ? null : attempt.fault();
+            }
+            return Optional.ofNullable(fault)
+                    .map(why -> Problem.Code.VIEWS_STALLED
+                            .problem("Readers of '" + prefix + "' get no new view. " + why.getMessage())
+                            .with("prefix", prefix));
         }
 
         private void cleanUp() {
@@ -353,16 +455,13 @@ public final class ViewFollowers implements ManifestListener {
             long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
             long begun = System.nanoTime();
             while (true) {
-                if (isClosed) {
-                    throw new IllegalStateException("The views of '" + prefix + "' were closed");
-                }
+                requireOpen();
                 Made newest = current;
                 StorageException why = failure;
                 // An empty view needs no links, so it succeeds on a file system where no other view ever will.
                 boolean hasNoLinks = why != null && why.kind() == StorageException.Kind.NO_LINKS;
                 if (newest != null && !(hasNoLinks && newest.view().files().isEmpty())) {
-                    readers.merge(newest.directory(), 1, Integer::sum);
-                    return new ViewLease(newest);
+                    return lease(newest);
                 }
                 String none = "There is no view of '" + prefix + "' yet";
                 if (isNodeClosed && newest == null) {
@@ -377,6 +476,72 @@ public final class ViewFollowers implements ManifestListener {
                 }
                 TimeUnit.NANOSECONDS.timedWait(monitor, left);
             }
+        }
+
+        @Override
+        public Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException {
+            long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
+            long begun = System.nanoTime();
+            long index = awaitBarrier(nanos);
+            synchronized (monitor) {
+                requireFollowing();
+                if (current != null && checkedIndex >= index) {
+                    return lease(current);
+                }
+                wantedIndex = Math.max(wantedIndex, index);
+            }
+            wake();
+            synchronized (monitor) {
+                while (current == null || checkedIndex < index) {
+                    requireFollowing();
+                    StorageException why = failure;
+                    long left = nanos - (System.nanoTime() - begun);
+                    if (why != null && (left <= 0 || why.kind() == StorageException.Kind.NO_LINKS)) {
+                        throw notCurrent(why.kind(), Reasons.of(why), why);
+                    }
+                    if (left <= 0) {
+                        throw notCurrent(StorageException.Kind.BUSY, "It is being made: try again later", null);
+                    }
+                    TimeUnit.NANOSECONDS.timedWait(monitor, left);
+                }
+                return lease(current);
+            }
+        }
+
+        private long awaitBarrier(long nanos) throws StorageException, InterruptedException {
+            requireFollowing();
+            try {
+                return barrier.get().get(nanos, TimeUnit.NANOSECONDS);
+            } catch (ExecutionException | TimeoutException e) {
+                requireFollowing();
+                throw notCurrent(
+                        StorageException.Kind.BUSY,
+                        "This node has not reached a quorum, or is behind the log: try again, or call acquire for the last view",
+                        Reasons.unwrap(e));
+            }
+        }
+
+        private StorageException notCurrent(StorageException.Kind kind, String obstacle, @Nullable Throwable cause) {
+            return new StorageException(kind, "There is no current view of '" + prefix + "'. " + obstacle, cause);
+        }
+
+        private void requireOpen() {
+            if (isClosed) {
+                throw new IllegalStateException("The views of '" + prefix + "' were closed");
+            }
+        }
+
+        private void requireFollowing() throws StorageException {
+            requireOpen();
+            if (isNodeClosed) {
+                throw notCurrent(StorageException.Kind.FAILED, "The node was closed", null);
+            }
+        }
+
+        /** The caller holds {@link #monitor}. */
+        private Lease lease(Made newest) {
+            readers.merge(newest.directory(), 1, Integer::sum);
+            return new ViewLease(newest);
         }
 
         @Override

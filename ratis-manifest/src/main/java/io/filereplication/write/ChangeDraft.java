@@ -10,6 +10,7 @@ import io.filereplication.StorageException;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Outcome;
+import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -42,6 +43,7 @@ public abstract class ChangeDraft implements FileChange {
     /** The targets of moves and restores, whose files keep an earlier creation time. */
     final Set<FilePath> older = new HashSet<>();
 
+    private final Set<CreatedFile> unfinished = new LinkedHashSet<>();
     private final Map<FilePath, Change.Expected> expected = new LinkedHashMap<>();
     private ByteString application = ByteString.EMPTY;
     /** 0 unless the caller has set the write quorum. */
@@ -83,6 +85,63 @@ public abstract class ChangeDraft implements FileChange {
     private void requireOpen() {
         if (ended) {
             throw new IllegalStateException("The change was committed or closed");
+        }
+    }
+
+    @Override
+    public NewFile create(FilePath path, long sizeHint) throws StorageException {
+        requireNew(path);
+        CreatedFile file = new CreatedFile(path, beginFile(path, sizeHint));
+        unfinished.add(file);
+        return file;
+    }
+
+    /** Stores the bytes for {@link #create}. The result gets no call after its close. */
+    protected abstract NewFile beginFile(FilePath path, long sizeHint) throws StorageException;
+
+    /** Prevents the commit until it is finished or abandoned. */
+    private final class CreatedFile implements NewFile {
+        private final FilePath path;
+        /** Null after the close. */
+        private @Nullable NewFile stored;
+
+        CreatedFile(FilePath path, NewFile stored) {
+            this.path = path;
+            this.stored = stored;
+        }
+
+        private NewFile stored() {
+            if (stored == null) {
+                throw new IllegalStateException("The put of " + path + " has ended");
+            }
+            return stored;
+        }
+
+        @Override
+        public void write(ByteBuffer bytes) throws StorageException {
+            try {
+                stored().write(bytes);
+            } catch (Throwable e) {
+                close(); // the disk may have a part of the bytes
+                throw e;
+            }
+        }
+
+        @Override
+        public Sha256 finish(Attributes attributes) throws StorageException {
+            requireNew(path);
+            Sha256 digest = stored().finish(Objects.requireNonNull(attributes, "attributes"));
+            close();
+            return digest;
+        }
+
+        @Override
+        public void close() {
+            if (stored != null) {
+                stored.close();
+                stored = null;
+                unfinished.remove(this);
+            }
         }
     }
 
@@ -175,6 +234,10 @@ public abstract class ChangeDraft implements FileChange {
     /** Ends the draft and returns its change, with {@link #NO_ROUND}. The draft stays open if the change is invalid. */
     protected Change toChange(Manifest manifest, Instant now) {
         requireOpen();
+        if (!unfinished.isEmpty()) {
+            throw new IllegalStateException("The file " + unfinished.iterator().next().path
+                    + " is still open: before the commit, call finish to add it to the change, or close to abandon it");
+        }
         Set<FilePath> deleted = deleted();
         for (FilePath path : expected.keySet()) {
             if (!puts.containsKey(path) && !deleted.contains(path)) {
@@ -265,10 +328,11 @@ public abstract class ChangeDraft implements FileChange {
                 .ifPresent(below -> reasons.add(path + " is a directory that contains " + below.path()));
     }
 
-    /** Ends the draft. Returns false if it had ended before. */
+    /** Ends the draft, and closes its unfinished files. Returns false if the draft had ended before. */
     protected boolean end() {
         boolean wasOpen = !ended;
         ended = true;
+        List.copyOf(unfinished).forEach(CreatedFile::close);
         return wasOpen;
     }
 

@@ -97,8 +97,7 @@ final class LocalFileChange extends ChangeDraft {
     }
 
     @Override
-    public NewFile create(FilePath path, long sizeHint) throws StorageException {
-        requireNew(path);
+    protected NewFile beginFile(FilePath path, long sizeHint) throws StorageException {
         PutFile file = beginPut(path, Math.max(0, sizeHint));
         if (sizeHint <= 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
             node.forwarder().forward(file, path, Attributes.NONE, commit::isReleased);
@@ -111,7 +110,6 @@ final class LocalFileChange extends ChangeDraft {
 
             @Override
             public Sha256 finish(Attributes attributes) throws StorageException {
-                requireNew(path);
                 beforeNextFile();
                 PendingFile complete = opened(file.finish());
                 add(complete, attributes);

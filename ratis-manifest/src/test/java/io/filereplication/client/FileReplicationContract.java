@@ -28,6 +28,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.io.OutputStream;
 import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
@@ -46,6 +47,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -695,6 +697,47 @@ abstract class FileReplicationContract {
         assertThat(list(directory)).isEmpty();
     }
 
+    private static List<FileEntry> currentFiles(FollowedViews views) throws Exception {
+        try (Lease lease = views.acquireCurrent(LONG)) {
+            return lease.view().files();
+        }
+    }
+
+    @Test
+    void aCurrentViewHasEveryEarlierCommit() throws Exception {
+        FollowedViews views = files().follow("own/", outside.resolve("views"));
+        try (views) {
+            assertThat(currentFiles(views)).isEmpty();
+            for (int i = 0; i < 5; i++) {
+                FileEntry entry = put("own/a", "text " + i);
+                assertThat(currentFiles(views)).containsExactly(entry);
+                put("not-own/a", "text " + i);
+                assertThat(currentFiles(views)).containsExactly(entry);
+                files().delete(entry.path());
+                assertThat(currentFiles(views)).isEmpty();
+            }
+        }
+        assertThatIllegalStateException().isThrownBy(() -> views.acquireCurrent(LONG));
+    }
+
+    @Test
+    void anOpenFileOutlivesItsLease() throws Exception {
+        put("outlives/a", "old");
+        try (FollowedViews views = files().follow("outlives/", outside.resolve("views"))) {
+            Lease lease = views.acquireCurrent(LONG);
+            try (var open = Files.newInputStream(lease.directory().resolve("outlives/a"))) {
+                lease.close();
+                for (String text : List.of("new", "newer", "newest")) {
+                    FileEntry entry = put("outlives/a", text);
+                    assertThat(currentFiles(views)).containsExactly(entry);
+                }
+
+                assertThat(lease.directory()).doesNotExist();
+                assertThat(open).hasContent("old");
+            }
+        }
+    }
+
     @Test
     void aCallbackHearsOfEachViewButNotOfOtherPrefixes() throws Exception {
         List<List<FileEntry>> seen = new CopyOnWriteArrayList<>();
@@ -856,6 +899,73 @@ abstract class FileReplicationContract {
             assertThat(change.commit().get(0).sha256()).isEqualTo(digest);
         }
         assertThat(text("pieces/a")).isEqualTo("one,one,");
+    }
+
+    @Test
+    void aCommitWithAnOpenFileIsRejectedUntilTheFileIsFinished() throws Exception {
+        FileEntry input = put("unfinished/input", "rows");
+        try (FileChange change = files().change().delete(input.path());
+                FileChange.NewFile merged = change.create(FilePath.of("unfinished/merged"), 0)) {
+            merged.write(StandardCharsets.UTF_8.encode("rows"));
+
+            assertThatIllegalStateException()
+                    .isThrownBy(change::commit)
+                    .withMessageContaining("unfinished/merged is still open");
+            assertThatIllegalStateException().isThrownBy(change::commitAsync);
+            assertThat(files().list("unfinished/", null, 10)).containsExactly(input);
+
+            merged.finish(HOT);
+            assertThat(change.commit()).isEqualTo(files().list("unfinished/", null, 10));
+        }
+        assertThat(text("unfinished/merged")).isEqualTo("rows");
+    }
+
+    @Test
+    void closingAChangeClosesItsFiles() throws Exception {
+        FileChange change = files().change();
+        FileChange.NewFile file = change.create(FilePath.of("forgotten/a"), 0);
+        change.close();
+
+        assertThatIllegalStateException().isThrownBy(() -> file.write(ByteBuffer.allocate(1)));
+    }
+
+    @Test
+    void aWriterThatReturnsFinishesItsFileWithOrWithoutAClose() throws Exception {
+        byte[] bytes = new byte[200_000];
+        new Random(1).nextBytes(bytes);
+        List<OutputStream> escaped = new ArrayList<>();
+        try (FileChange change = files().change()) {
+            change.write(FilePath.of("streamed/closed"), HOT, out -> {
+                out.write(bytes[0]);
+                out.write(bytes, 1, bytes.length - 1);
+                out.close();
+            });
+            change.write(FilePath.of("streamed/open"), HOT, out -> out.write(bytes));
+            change.write(FilePath.of("streamed/empty"), HOT, escaped::add);
+
+            assertThatThrownBy(() -> escaped.get(0).write(1)).hasMessage("The stream of streamed/empty is closed");
+            assertThat(change.commit()).extracting(FileEntry::attributes).containsExactly(HOT, HOT, HOT);
+        }
+        files().view("streamed/", outside.resolve("view"), LONG);
+        assertThat(outside.resolve("view/streamed/closed")).hasBinaryContent(bytes);
+        assertThat(outside.resolve("view/streamed/open")).hasBinaryContent(bytes);
+        assertThat(outside.resolve("view/streamed/empty")).isEmptyFile();
+    }
+
+    @Test
+    void aWriterThatFailsAndClosesItsStreamAddsNoFile() throws Exception {
+        IOException failure = new IOException("The source has failed");
+        FileChange.StreamWriter failing = out -> {
+            try (out) {
+                out.write(new byte[100_000]);
+                throw failure;
+            }
+        };
+        try (FileChange change = files().change()) {
+            assertThatThrownBy(() -> change.write(FilePath.of("truncated/a"), HOT, failing))
+                    .isSameAs(failure);
+            assertThat(change.commit()).isEmpty();
+        }
     }
 
     @Test

@@ -10,9 +10,11 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.disk.CopiedViews;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.status.Members;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.ByteArrayInputStream;
@@ -33,6 +35,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -88,6 +91,32 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
                 .isInstanceOf(StorageException.class)
                 .hasMessageContaining("inside the storage root");
         assertThat(inside.getParent()).doesNotExist();
+    }
+
+    @Test
+    @Tag("slow")
+    void leakedLeasesAreAProblemAndCountAsStaleness() throws Exception {
+        Members members = node.group().members();
+        List<FollowedViews.Lease> leaked = new ArrayList<>();
+        try (FollowedViews views = files().follow("leaked/", outside.resolve("views"))) {
+            for (int i = 0; i < FollowedViews.MAX_VIEWS; i++) {
+                leaked.add(views.acquireCurrent(LONG));
+                put("leaked/a", "text " + i);
+            }
+            await().atMost(LONG.multipliedBy(4)).until(() -> members.here().statistic("stale_seconds") >= 10);
+            assertThat(members.here().problemDetails()).anySatisfy(problem -> {
+                assertThat(problem.code()).isEqualTo(Problem.Code.VIEWS_STALLED);
+                assertThat(problem.facts()).containsEntry("prefix", "leaked/");
+                assertThat(problem.sentence()).endsWith("close each lease after reading");
+            });
+
+            leaked.forEach(FollowedViews.Lease::close);
+            views.acquireCurrent(LONG).close();
+            assertThat(members.here().problemDetails())
+                    .extracting(Problem::code)
+                    .doesNotContain(Problem.Code.VIEWS_STALLED);
+            soon().until(() -> members.here().statistic("stale_seconds") == 0);
+        }
     }
 
     /** Each change rewrites one file, and moves the other one to a name that was a directory before, or the reverse. */

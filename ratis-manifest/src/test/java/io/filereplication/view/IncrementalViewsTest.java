@@ -36,6 +36,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -65,6 +66,7 @@ class IncrementalViewsTest {
                 new Callbacks(node.time::execute),
                 node.time,
                 empty -> node.local.link(List.of(), empty, new HashSet<>()),
+                () -> CompletableFuture.completedFuture(node.log.manifest.appliedIndex()),
                 NodeLog.of(OneNodesFiles.SELF, null, node.time));
         node.log.manifest.addListener(followers);
         node.local.watchPublished(followers::published);

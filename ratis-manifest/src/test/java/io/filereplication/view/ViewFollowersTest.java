@@ -11,6 +11,7 @@ import io.filereplication.FollowedViews;
 import io.filereplication.FollowedViews.Lease;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.client.InMemoryFileReplication;
@@ -30,6 +31,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -50,7 +52,7 @@ class ViewFollowersTest {
 
     private final ManualScheduler time = new ManualScheduler();
     private final ViewFollowers followers = new ViewFollowers(
-            new Callbacks(time::execute), time, ViewFollowersTest::create, NodeLog.of(SELF, null, time));
+            new Callbacks(time::execute), time, ViewFollowersTest::create, this::barrier, NodeLog.of(SELF, null, time));
 
     private FollowedViews views;
     /** The log index of the last change with the prefix. */
@@ -60,6 +62,11 @@ class ViewFollowersTest {
 
     private @Nullable StorageException failure;
     private int passes;
+    private boolean hasQuorum = true;
+
+    private CompletableFuture<Long> barrier() {
+        return hasQuorum ? CompletableFuture.completedFuture(index) : new CompletableFuture<>();
+    }
 
     private static void create(Path path) throws StorageException {
         try {
@@ -81,7 +88,7 @@ class ViewFollowersTest {
             if (before != null && shown == before.logIndex()) {
                 return null;
             }
-            create(next);
+            create(next.directory());
             return new View(shown, List.of(), 0);
         });
     }
@@ -111,6 +118,12 @@ class ViewFollowersTest {
 
     private long shown() throws Exception {
         try (Lease lease = views.acquire(Duration.ZERO)) {
+            return lease.view().logIndex();
+        }
+    }
+
+    private long current() throws Exception {
+        try (Lease lease = views.acquireCurrent(Duration.ZERO)) {
             return lease.view().logIndex();
         }
     }
@@ -256,11 +269,69 @@ class ViewFollowersTest {
             change();
         }
         assertThat(viewsOnDisk()).isEqualTo(FollowedViews.MAX_VIEWS);
+        assertThat(followers.lag()).isEqualTo(Duration.ofSeconds(12));
+        assertThat(followers.problem()).map(Problem::code).contains(Problem.Code.VIEWS_STALLED);
+        assertThatThrownBy(this::current).hasMessageContaining("close each lease");
 
         leases.forEach(Lease::close);
         time.advance(LONG);
+        assertThat(followers.lag()).isZero();
+        assertThat(followers.problem()).isEmpty();
         assertThat(shown()).isEqualTo(index);
         assertThat(viewsOnDisk()).isOne();
+    }
+
+    @Test
+    void theLimitOfViewsIsNoProblemWhileTheNewestOneIsCurrent() throws Exception {
+        time.advance(LONG);
+        List<Lease> leases = new ArrayList<>();
+        for (int i = 1; i < FollowedViews.MAX_VIEWS; i++) {
+            leases.add(views.acquire(Duration.ZERO));
+            change();
+        }
+        followers.published(FilePath.of("sales/a"));
+        time.advance(LONG);
+
+        assertThat(followers.problem()).isEmpty();
+        leases.forEach(Lease::close);
+    }
+
+    @Test
+    void aViewThatHasWaitedForItsFilesIsNotTakenForCurrent() throws Exception {
+        time.advance(LONG);
+        failure = new StorageException(StorageException.Kind.BUSY, "This node does not have sales/a");
+        change();
+        change();
+        assertThatThrownBy(this::current)
+                .hasMessage("There is no current view of 'sales/'. This node does not have sales/a");
+        time.advance(LONG);
+        assertThat(followers.lag()).isEqualTo(LONG.plusSeconds(4));
+        assertThat(followers.problem()).isEmpty();
+
+        failure = null;
+        views.onNewView(() -> failure = begun == 0 ? new StorageException(StorageException.Kind.BUSY, "Nor b") : null);
+        time.advance(LONG);
+        assertThat(shown()).isEqualTo(2);
+        assertThatThrownBy(this::current).hasMessageEndingWith("Nor b");
+
+        failure = null;
+        time.advance(LONG);
+        assertThat(current()).isEqualTo(3);
+    }
+
+    @Test
+    void aCurrentViewNeedsAQuorumAndARunningNode() throws Exception {
+        time.advance(LONG);
+        assertThat(current()).isOne();
+
+        hasQuorum = false;
+        assertThatThrownBy(this::current)
+                .hasMessageContaining("has not reached a quorum")
+                .isInstanceOfSatisfying(
+                        StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.BUSY));
+
+        followers.nodeClosed();
+        assertThatThrownBy(this::current).hasMessageEndingWith("The node was closed");
     }
 
     @Test

@@ -25,6 +25,7 @@ import io.filereplication.write.FakeLog.Fate;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.PrintStream;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
@@ -141,6 +142,52 @@ final class FileChangeTest {
             }
         }
         assertThat(node.toHold).hasSize(1);
+    }
+
+    private void failWrites(boolean fail) {
+        node.storage.failWhen(
+                StorageException.Kind.NO_ROOM, step -> fail && step.startsWith("write .filereplication/partial"));
+    }
+
+    @Test
+    void aFileWhoseWriteHasFailedIsAbandoned() throws Exception {
+        FileChange change = put(node.files.change(), A, "1");
+        FileChange.NewFile file = change.create(B, 0);
+        failWrites(true);
+        assertThatThrownBy(() -> file.write(ByteBuffer.allocate(3))).isInstanceOf(StorageException.class);
+        failWrites(false);
+
+        assertThatThrownBy(() -> file.finish(Attributes.NONE)).isInstanceOf(IllegalStateException.class);
+        assertThat(commit(change)).isCompleted();
+        assertPublished(Map.of(A, "1"));
+    }
+
+    @Test
+    void aFullDiskIsReportedEvenIfTheWriterIgnoresIt() throws Exception {
+        FileChange.StreamWriter reporting = out -> out.write(new byte[SOURCE_BYTES]);
+        FileChange.StreamWriter ignoring = out -> {
+            new PrintStream(out, false, StandardCharsets.UTF_8).writeBytes(new byte[SOURCE_BYTES]);
+            failWrites(false);
+        };
+        FileChange change = node.files.change();
+        failWrites(true);
+        for (FileChange.StreamWriter writer : List.of(reporting, ignoring)) {
+            assertThatThrownBy(() -> change.write(A, Attributes.NONE, writer))
+                    .isInstanceOfSatisfying(
+                            StorageException.class, e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.NO_ROOM));
+        }
+        assertThat(commit(change)).isCompletedWithValue(List.of());
+    }
+
+    @Test
+    void closingAChangeDeletesItsUnfinishedFiles() throws Exception {
+        try (FileChange change = node.files.change()) {
+            change.create(A, 0).write(ByteBuffer.allocate(3));
+            change.create(B, 3);
+        }
+
+        assertThat(node.storage.list(".filereplication/partial")).isEmpty();
+        assertThat(node.local.isPutting()).isFalse();
     }
 
     @Test
