@@ -29,6 +29,7 @@ class ReadmeTest {
             Pattern.compile("(-P|-pl |-Dbenchmark=|-Dtest=|-Dit\\.test=)[':]?([A-Za-z0-9-]+(?:,[A-Za-z0-9-]+)*)");
     private static final String BENCHMARKS =
             "integration-tests/src/main/java/io/filereplication/benchmark/Benchmarks.java";
+    private static final String LUCENE_EXAMPLE = "integration-tests/examples/lucene-search";
     private static final Pattern TEST = Pattern.compile("@\\w*Test\\b");
     private static final Pattern ASSERTION = Pattern.compile("\\b(assert|await|refuse|check|succeeds)");
     private static final Pattern CONTRACT = Pattern.compile("(?m)^\\w.* extends (\\w+Contract) ");
@@ -94,9 +95,12 @@ class ReadmeTest {
     void theExamplesAndTheDocumentsImportOnlyTheApi() throws Exception {
         List<String> api =
                 ApiList.names().stream().map(name -> name.replace('$', '.')).toList();
-        try (Stream<Path> examples =
-                Files.list(Documents.root().resolve("integration-tests/src/main/java/io/filereplication/example"))) {
-            for (Path source : Stream.concat(examples, Documents.all().stream()).toList()) {
+        try (Stream<Path> examples = Files.list(
+                        Documents.root().resolve("integration-tests/src/main/java/io/filereplication/example"));
+                Stream<Path> lucene =
+                        Files.list(Documents.root().resolve(LUCENE_EXAMPLE + "/src/main/java/example/search"))) {
+            for (Path source : Stream.concat(Stream.concat(examples, lucene), Documents.all().stream())
+                    .toList()) {
                 assertThat(Pattern.compile("(?m)^import (io\\.filereplication[.\\w]+);$")
                                 .matcher(Files.readString(source))
                                 .results()
@@ -105,6 +109,14 @@ class ReadmeTest {
                         .isSubsetOf(api);
             }
         }
+    }
+
+    @Test
+    void theLuceneExampleDependsOnThisVersion() throws Exception {
+        String version = Documents.read("pom.xml").split("</?version>", 3)[1];
+
+        assertThat(Documents.read(LUCENE_EXAMPLE + "/pom.xml"))
+                .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");
     }
 
     @Test

@@ -1,0 +1,130 @@
+package example.search;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import io.filereplication.ChangeRefusedException;
+import io.filereplication.FileReplication;
+import io.filereplication.StorageException;
+import io.filereplication.plugin.FileReplicationConfigKeys;
+import io.filereplication.plugin.FileReplicationServer;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.nio.file.Path;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Locale;
+import java.util.UUID;
+import java.util.concurrent.Executors;
+import org.apache.lucene.index.Term;
+import org.apache.lucene.search.TermQuery;
+import org.apache.lucene.util.IOUtils;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.NetUtils;
+
+/** One member of the service. {@code PUT /ID} indexes its body, and {@code GET /WORD} lists the matching ids. */
+public final class SearchServer {
+    private static final RaftGroupId GROUP = RaftGroupId.valueOf(UUID.nameUUIDFromBytes("search".getBytes(UTF_8)));
+    private static final int MAX_HITS = 10_000;
+
+    private final FileReplication files;
+    private final Path home;
+    private final Searcher searcher;
+    /** Null until this member gets a document, and after a failure. */
+    private Indexer indexer;
+
+    private SearchServer(FileReplication files, Path home) throws IOException, StorageException {
+        this.files = files;
+        this.home = home;
+        this.searcher = new Searcher(files, home.resolve("views"));
+    }
+
+    public static void main(String[] args) throws Exception {
+        if (args.length < 5) {
+            throw new IllegalArgumentException("Usage: SearchServer ID DIRECTORY HTTP_PORT DATA_PORT ID=HOST:PORT...");
+        }
+        RaftPeerId id = RaftPeerId.valueOf(args[0]);
+        Path home = Path.of(args[1]);
+        HttpServer http = HttpServer.create(new InetSocketAddress("127.0.0.1", Integer.parseInt(args[2])), 0);
+        List<RaftPeer> peers = Arrays.stream(args, 4, args.length)
+                .map(peer -> peer.split("=", 2))
+                .map(peer ->
+                        RaftPeer.newBuilder().setId(peer[0]).setAddress(peer[1]).build())
+                .toList();
+        RaftGroup group = RaftGroup.valueOf(GROUP, peers);
+        InetSocketAddress address = NetUtils.createSocketAddr(group.getPeer(id).getAddress());
+
+        RaftProperties properties = new RaftProperties();
+        GrpcConfigKeys.Server.setHost(properties, address.getHostString());
+        GrpcConfigKeys.Server.setPort(properties, address.getPort());
+        RaftServerConfigKeys.setStorageDir(
+                properties, List.of(home.resolve("raft").toFile()));
+        FileReplicationConfigKeys.applyRecommended(properties);
+        FileReplicationServer server = FileReplicationServer.newBuilder()
+                .setServerId(id)
+                .setGroup(group)
+                .setProperties(properties)
+                .setStateMachine(new BaseStateMachine()) // your own state machine goes here
+                .setFiles(home, Integer.parseInt(args[3]))
+                .configurePlugin(plugin -> plugin.tlsFromSecret())
+                .build();
+        server.start();
+        Runtime.getRuntime().addShutdownHook(new Thread(server::close));
+
+        http.createContext("/", new SearchServer(server.files(GROUP), home)::handle);
+        http.setExecutor(Executors.newFixedThreadPool(8));
+        http.start();
+    }
+
+    private void handle(HttpExchange request) throws IOException {
+        String name = request.getRequestURI().getPath().substring(1);
+        try {
+            switch (request.getRequestMethod()) {
+                case "PUT" -> {
+                    index(name, new String(request.getRequestBody().readAllBytes(), UTF_8));
+                    respond(request, 200, List.of("indexed"));
+                }
+                case "GET" -> {
+                    TermQuery query = new TermQuery(new Term("text", name.toLowerCase(Locale.ROOT)));
+                    respond(request, 200, searcher.search(query, MAX_HITS));
+                }
+                default -> respond(request, 405, List.of("Use PUT /ID or GET /WORD"));
+            }
+        } catch (ChangeRefusedException e) {
+            respond(request, e.reason() == ChangeRefusedException.Reason.CONFLICT ? 409 : 503, List.of(e.toString()));
+        } catch (Exception e) {
+            respond(request, 503, List.of(e.toString()));
+        }
+    }
+
+    private synchronized void index(String id, String text) throws Exception {
+        try {
+            if (indexer == null) {
+                indexer = new Indexer(files, home.resolve("writer"));
+            }
+            indexer.put(id, text);
+            indexer.commit();
+        } catch (Exception e) {
+            IOUtils.closeWhileHandlingException(indexer);
+            indexer = null;
+            throw e;
+        }
+    }
+
+    private static void respond(HttpExchange request, int status, List<String> lines) throws IOException {
+        try (request) {
+            request.sendResponseHeaders(status, 0);
+            for (String line : lines) {
+                request.getResponseBody().write((line + "\n").getBytes(UTF_8));
+            }
+        }
+    }
+}

@@ -1,0 +1,118 @@
+package example.search;
+
+import io.filereplication.FileEntry;
+import io.filereplication.FileReplication;
+import io.filereplication.FollowedViews;
+import io.filereplication.StorageException;
+import java.io.Closeable;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.apache.lucene.index.DirectoryReader;
+import org.apache.lucene.index.IndexReader;
+import org.apache.lucene.index.MultiReader;
+import org.apache.lucene.index.StoredFields;
+import org.apache.lucene.search.IndexSearcher;
+import org.apache.lucene.search.Query;
+import org.apache.lucene.search.ScoreDoc;
+import org.apache.lucene.store.ByteBuffersDirectory;
+import org.apache.lucene.store.Directory;
+import org.apache.lucene.store.FSDirectory;
+import org.apache.lucene.store.FilterDirectory;
+import org.apache.lucene.store.IOContext;
+import org.apache.lucene.store.IndexInput;
+import org.apache.lucene.util.IOUtils;
+
+/** Searches this member's copy of the index, and opens only the new segments after a commit. Thread-safe. */
+final class Searcher implements Closeable {
+    private final FollowedViews views;
+    private final NewestView directory = new NewestView();
+
+    private IndexReader reader = new MultiReader();
+    private long logIndex = -1;
+    private Optional<FileEntry> marker = Optional.empty();
+
+    Searcher(FileReplication files, Path viewsDirectory) throws IOException, StorageException {
+        views = files.follow(Indexer.PREFIX, viewsDirectory);
+    }
+
+    /** Returns the ids of the best matches among all documents that were acknowledged before this call. */
+    List<String> search(Query query, int limit) throws IOException, StorageException, InterruptedException {
+        IndexReader current;
+        // Use acquire instead if results may lag a moment. That call needs neither a round trip nor a quorum.
+        try (FollowedViews.Lease lease = views.acquireCurrent(Duration.ofSeconds(30))) {
+            current = retainReader(lease);
+        }
+        // Lucene has opened all its files, and open files stay readable without the lease.
+        try {
+            StoredFields fields = current.storedFields();
+            List<String> ids = new ArrayList<>();
+            for (ScoreDoc hit : new IndexSearcher(current).search(query, limit).scoreDocs) {
+                ids.add(fields.document(hit.doc).get("id"));
+            }
+            return ids;
+        } finally {
+            current.decRef();
+        }
+    }
+
+    private synchronized IndexReader retainReader(FollowedViews.Lease lease) throws IOException {
+        if (lease.view().logIndex() > logIndex) {
+            Optional<FileEntry> newMarker = lease.view().files().stream()
+                    .filter(file -> file.path().equals(Indexer.MARKER))
+                    .findAny();
+            // There is no index before the first commit. One that was deleted and created again shares no segment.
+            IndexReader next = newMarker.isEmpty() ? new MultiReader() : open(lease, newMarker.equals(marker));
+            if (next != null) {
+                reader.decRef();
+                reader = next;
+            }
+            marker = newMarker;
+            logIndex = lease.view().logIndex();
+        }
+        reader.incRef();
+        return reader;
+    }
+
+    /** Returns null if the view has the same Lucene commit as the reader. */
+    private IndexReader open(FollowedViews.Lease lease, boolean isSameIndex) throws IOException {
+        try (Directory view = FSDirectory.open(lease.directory().resolve(Indexer.PREFIX))) {
+            directory.view = view;
+            return isSameIndex
+                    ? DirectoryReader.openIfChanged((DirectoryReader) reader)
+                    : DirectoryReader.open(directory);
+        }
+    }
+
+    @Override
+    public synchronized void close() throws IOException {
+        IOUtils.close(views::close, reader);
+    }
+
+    /** Lucene reuses open segments only within one Directory, but each view has another path. */
+    private static final class NewestView extends FilterDirectory {
+        private Directory view = in;
+
+        NewestView() {
+            super(new ByteBuffersDirectory()); // so that no write can reach a view
+        }
+
+        @Override
+        public String[] listAll() throws IOException {
+            return view.listAll();
+        }
+
+        @Override
+        public long fileLength(String name) throws IOException {
+            return view.fileLength(name);
+        }
+
+        @Override
+        public IndexInput openInput(String name, IOContext context) throws IOException {
+            return view.openInput(name, context);
+        }
+    }
+}
