@@ -18,7 +18,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reads a setting and logs the effective value as Ratis does: {@code key = value (default)}. Does not use Ratis's
+ * Reads a setting, and logs it unless it has its default: {@code key = value (custom)}. Does not use Ratis's
  * {@code ConfUtils}, which logs each line only once per process, so only the first of several nodes would log its settings.
  *
  * <p>A value that is unreadable or out of range throws an {@link IllegalArgumentException} that names the key and the value.
@@ -103,16 +103,11 @@ final class EffectiveValue {
         return logged(key, value, defaultValue, log);
     }
 
-    /** Reads a size without a default value. {@code absent} says in the log what applies without one. */
+    /** Reads a size without a default value. */
     static OptionalLong optionalSize(
-            RaftProperties properties,
-            String key,
-            String absent,
-            long minBytes,
-            String tooSmall,
-            Consumer<String> log) {
+            RaftProperties properties, String key, long minBytes, String tooSmall, Consumer<String> log) {
+
         if (properties.get(key) == null) {
-            log.accept(key + " = " + absent + " (default)");
             return OptionalLong.empty();
         }
         SizeInBytes unlimited = SizeInBytes.valueOf(Long.MAX_VALUE);
@@ -126,7 +121,7 @@ final class EffectiveValue {
                 properties.getTimeDuration(Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, SECONDS);
         long seconds = Math.max(1, timeout.toLong(SECONDS));
         String tooSmall = "but 1 MiB must pass within " + Fetch.PROGRESS_TIMEOUT_KEY + ", " + seconds + " s";
-        return optionalSize(properties, key, "unlimited", PrefixDigests.CHUNK_BYTES / seconds + 1, tooSmall, log);
+        return optionalSize(properties, key, PrefixDigests.CHUNK_BYTES / seconds + 1, tooSmall, log);
     }
 
     private static <T> T parsed(RaftProperties properties, String key, String kind, Supplier<T> read) {
@@ -143,7 +138,9 @@ final class EffectiveValue {
     }
 
     private static <T> T logged(String key, T value, T defaultValue, Consumer<String> log) {
-        log.accept(key + " = " + value + (Objects.equals(value, defaultValue) ? " (default)" : " (custom)"));
+        if (!Objects.equals(value, defaultValue)) {
+            log.accept(key + " = " + value + " (custom)");
+        }
         return value;
     }
 }

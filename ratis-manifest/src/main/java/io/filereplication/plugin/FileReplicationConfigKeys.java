@@ -20,7 +20,7 @@ import org.apache.ratis.util.TimeDuration;
 
 /**
  * The settings of file replication, as keys of {@link RaftProperties}. As in Ratis, each setting has a key, a default, a getter
- * and a setter. The getter logs the effective value, and has the limits: it throws an {@link IllegalArgumentException} that names the key
+ * and a setter. The getter logs a value other than the default, and has the limits: it throws an {@link IllegalArgumentException} that names the key
  * if the value is unreadable or out of range. The plugin reads each setting once while it is built.
  *
  * <p>The plugin also rejects values that contradict each other, and names both. These rules apply:
@@ -320,8 +320,7 @@ public interface FileReplicationConfigKeys {
         static OptionalLong size(RaftProperties properties, Consumer<String> log) {
             // For example 10, meant as a percentage.
             String tooSmall = "which holds no file (" + TIME_KEY + " = 0 turns the trash off)";
-            return EffectiveValue.optionalSize(
-                    properties, SIZE_KEY, "a tenth of the disk", TrashLimits.countedBytes(0), tooSmall, log);
+            return EffectiveValue.optionalSize(properties, SIZE_KEY, TrashLimits.countedBytes(0), tooSmall, log);
         }
 
         static void setSize(RaftProperties properties, SizeInBytes value) {

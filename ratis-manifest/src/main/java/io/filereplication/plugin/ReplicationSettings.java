@@ -54,7 +54,7 @@ record ReplicationSettings(
     /** Bytes per second, in total and for each peer. Empty: unlimited. */
     record Limits(OptionalLong node, OptionalLong eachPeer) {}
 
-    /** Reads and checks all settings. {@code log} gets one line for each effective value. */
+    /** Reads and checks all settings. {@code log} gets one line for each value that is not the default. */
     static ReplicationSettings read(NodeId self, RaftProperties properties, Consumer<String> log) {
         // Read only to log it with the other settings. The code that starts a server uses its value.
         var unused = FileReplicationConfigKeys.insecureNetwork(properties, log);

@@ -1,66 +1,101 @@
 package io.filereplication.plugin;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import java.io.ByteArrayOutputStream;
-import java.io.IOException;
-import java.io.PrintStream;
-import java.lang.reflect.Field;
-import java.net.InetAddress;
-import java.net.Socket;
+import java.io.OutputStream;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.thirdparty.io.netty.handler.logging.LoggingHandler;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import org.slf4j.spi.LocationAwareLogger;
 
-/** An application logs Ratis at INFO, and the other voters probe its data port every two seconds. */
+/** An application logs everything at INFO. Its servers run in their own process, so that no other test adds lines. */
+@Tag("slow")
 class IdleLogTest {
-    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final Duration TIMEOUT = Duration.ofMinutes(3);
+    /** The voters probe each other every two seconds. {@code -Didle.seconds} finds rarer lines. */
+    private static final Duration SILENCE = Duration.ofSeconds(Long.getLong("idle.seconds", 12));
+
+    private static final String READY = "All servers are ready";
 
     @Test
-    void aProbeOfTheDataPortIsNotLogged(@TempDir Path directory) throws Exception {
-        Logger netty = LoggerFactory.getLogger(LoggingHandler.class);
-        Field level = netty.getClass().getDeclaredField("currentLogLevel");
-        level.setAccessible(true);
-        int before = level.getInt(netty);
-        level.setInt(netty, LocationAwareLogger.INFO_INT);
-        EmbeddedMember member = EmbeddedMember.of("n1", directory);
-        try (FileReplicationServer server = member.builder(RaftGroup.valueOf(RaftGroupId.randomId(), member.peer()))
-                .build()) {
-            // Before the start, this is plain Ratis. It binds the port in the background.
+    void threeIdleServersLogNothing(@TempDir Path directory) throws Exception {
+        Path log = directory.resolve("log");
+        Process servers = new ProcessBuilder(
+                        Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        "-XX:TieredStopAtLevel=1",
+                        "-XX:+UseSerialGC",
+                        "-XX:-UsePerfData",
+                        "-Djava.io.tmpdir=" + directory,
+                        "-Dorg.slf4j.simpleLogger.defaultLogLevel=info",
+                        "-cp",
+                        System.getProperty("java.class.path"),
+                        Servers.class.getName(),
+                        directory.toString())
+                .redirectErrorStream(true)
+                .redirectOutput(log.toFile())
+                .start();
+        try {
             await().atMost(TIMEOUT)
-                    .ignoreExceptions()
-                    .until(() -> logOfProbe(member).contains("LoggingHandler"));
+                    .until(() -> !servers.isAlive() || Files.readString(log).contains(READY));
+            assertThat(Files.readAllLines(log))
+                    .contains(READY)
+                    .anyMatch(line -> line.contains("INFO") && line.contains("raft.server."))
+                    .noneMatch(line -> line.contains("file.replication.") && line.contains("(default)"));
 
-            server.start();
-
+            // The end of the start, or an election on a busy machine, only restarts the period.
+            AtomicInteger seen = new AtomicInteger();
             await().atMost(TIMEOUT)
-                    .untilAsserted(() -> assertThat(logOfProbe(member)).doesNotContain("LoggingHandler"));
+                    .during(SILENCE)
+                    .pollInterval(Duration.ofSeconds(3))
+                    .untilAsserted(() -> {
+                        String all = Files.readString(log);
+                        assertThat(all.substring(seen.getAndSet(all.length()))).isEmpty();
+                    });
+            assertThat(servers.isAlive()).isTrue();
         } finally {
-            level.setInt(netty, before);
+            servers.destroyForcibly().waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
     }
 
-    private static String logOfProbe(EmbeddedMember member) throws IOException {
-        ByteArrayOutputStream written = new ByteArrayOutputStream();
-        PrintStream standardError = System.err;
-        System.setErr(new PrintStream(written, true, UTF_8));
-        try (Socket probe = new Socket(InetAddress.getLoopbackAddress(), member.dataPort())) {
-            probe.setSoTimeout((int) TIMEOUT.toMillis());
-            probe.shutdownOutput();
-            // The server closes its side only after it has logged the connection.
-            assertThat(probe.getInputStream().read()).isNegative();
-        } finally {
-            System.setErr(standardError);
+    /** Runs three servers until its input ends. */
+    static final class Servers {
+        private Servers() {}
+
+        public static void main(String[] args) throws Exception {
+            List<EmbeddedMember> members = new ArrayList<>();
+            for (String id : List.of("n1", "n2", "n3")) {
+                members.add(EmbeddedMember.of(id, Path.of(args[0])));
+            }
+            RaftGroup group = RaftGroup.valueOf(
+                    RaftGroupId.randomId(),
+                    members.stream().map(EmbeddedMember::peer).toList());
+            List<FileReplicationServer> servers = new ArrayList<>();
+            for (EmbeddedMember member : members) {
+                RaftProperties properties = member.properties();
+                properties.unset(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY);
+                FileReplicationServer server =
+                        member.builder(group).setProperties(properties).build();
+                server.start();
+                servers.add(server);
+            }
+            for (FileReplicationServer server : servers) {
+                await().atMost(TIMEOUT)
+                        .until(() -> server.group(group.getGroupId()).fullyCaughtUp());
+            }
+            System.out.println(READY);
+            System.in.transferTo(OutputStream.nullOutputStream());
+            System.exit(0);
         }
-        return written.toString(UTF_8);
     }
 }

@@ -225,7 +225,7 @@ class ReplicationSettingsTest {
 
     @ParameterizedTest
     @MethodSource("keys")
-    void theEffectiveValueOfEachSettingIsLoggedOnce(String key, String value) {
+    void onlyASettingThatDiffersFromItsDefaultIsLogged(String key, String value) {
         RaftProperties properties = new RaftProperties();
         List<String> unset = new ArrayList<>();
         List<String> set = new ArrayList<>();
@@ -234,16 +234,8 @@ class ReplicationSettingsTest {
         properties.set(key, value);
         unused = ReplicationSettings.read(SELF, properties, set::add);
 
-        assertThat(unset)
-                .filteredOn(line -> line.startsWith(key + " = "))
-                .singleElement(STRING)
-                .endsWith("(default)");
-        assertThat(set)
-                .filteredOn(line -> line.startsWith(key + " = "))
-                .singleElement(STRING)
-                .startsWith(key + " = " + value)
-                .endsWith("(custom)");
-        assertThat(set).hasSameSizeAs(unset).doesNotHaveDuplicates();
+        assertThat(unset).isEmpty();
+        assertThat(set).singleElement(STRING).startsWith(key + " = " + value).endsWith("(custom)");
     }
 
     /** All keys, each with an allowed value that is not the default. */
