@@ -16,6 +16,7 @@ public final class Benchmarks {
             "tree",
             "sync",
             "move",
+            "ingest",
             "latency",
             "views",
             "links",
@@ -67,6 +68,7 @@ public final class Benchmarks {
             case "sync" -> new SyncBenchmark(workspace, report, quick).run();
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
             case "move" -> new MoveBenchmark(workspace, report, quick).run();
+            case "ingest" -> new IngestBenchmark(workspace, report, quick).run();
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "views" -> new ViewsBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();

@@ -1,0 +1,225 @@
+package io.filereplication.benchmark;
+
+import com.sun.management.UnixOperatingSystemMXBean;
+import io.filereplication.Attributes;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
+import io.filereplication.plugin.FileReplicationConfigKeys;
+import io.filereplication.plugin.FileReplicationServer;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.io.PrintStream;
+import java.lang.management.ManagementFactory;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.channels.ReadableByteChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.util.NetUtils;
+
+/** One server of an {@link IngestGroup}: {@code IngestMain DIRECTORY KIND SELF PEER...}. The first peer leads and writes. */
+final class IngestMain {
+    private static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(7, 7));
+
+    private final Path directory;
+    private final Server server;
+    private final ExecutorService writers = Executors.newCachedThreadPool();
+    private final List<Path> sources = new ArrayList<>();
+
+    /** A way to bring a file into the directory {@code files} of each server. Thread-safe. */
+    interface Server {
+        boolean isReady() throws IOException;
+
+        void put(String name, Path source, boolean isStream) throws Exception;
+
+        /** Deletes all files. Is called on each server. */
+        void clear() throws Exception;
+    }
+
+    private IngestMain(Path directory, Server server) {
+        this.directory = directory;
+        this.server = server;
+    }
+
+    public static void main(String[] args) throws Exception {
+        PrintStream replies = System.out;
+        System.setOut(System.err);
+        Path directory = Path.of(args[0]);
+        RaftPeer self = NodeMain.peer(args[2]);
+        List<RaftPeer> peers =
+                new ArrayList<>(Stream.of(args).skip(3).map(NodeMain::peer).toList());
+        peers.set(0, RaftPeer.newBuilder(peers.get(0)).setPriority(1).build());
+        RaftProperties properties = properties(directory, self);
+        Server server = switch (IngestGroup.Kind.valueOf(args[1])) {
+            case PLUGIN -> new Plugin(directory, self, RaftGroup.valueOf(GROUP, peers), properties);
+            case RATIS -> new RatisChain(directory.resolve("files"), self, GROUP, peers, properties);
+        };
+        IngestMain main = new IngestMain(directory, server);
+        MemoryPeaks memory = new MemoryPeaks();
+        var system = (UnixOperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
+        ChildProcess.serve(replies, words -> switch (words.get(0)) {
+            case "ready" -> Boolean.toString(server.isReady());
+            case "prepare" -> main.prepare(Integer.parseInt(words.get(1)), Integer.parseInt(words.get(2)));
+            case "write" ->
+                main.write(words.get(1), Integer.parseInt(words.get(2)), Boolean.parseBoolean(words.get(3)));
+            case "clear" -> {
+                server.clear();
+                yield "ok";
+            }
+            case "cpu" -> Long.toString(system.getProcessCpuTime());
+            case "direct" -> Long.toString(memory.take().direct());
+            case "descriptors" -> Long.toString(system.getOpenFileDescriptorCount());
+            default -> throw new IllegalArgumentException(words.get(0));
+        });
+        System.exit(0);
+    }
+
+    private static RaftProperties properties(Path directory, RaftPeer self) {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.setStorageDir(
+                properties, List.of(directory.resolve("raft").toFile()));
+        // The writers saturate the processors, which must not cause elections.
+        properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "2s");
+        properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "4s");
+        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
+        GrpcConfigKeys.Server.setPort(
+                properties, NetUtils.createSocketAddr(self.getAddress()).getPort());
+        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
+        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
+        NettyConfigKeys.DataStream.setPort(
+                properties,
+                NetUtils.createSocketAddr(self.getDataStreamAddress()).getPort());
+        return properties;
+    }
+
+    /** Creates a source for each writer. The sources are synced, so that their writeback is not timed. */
+    private String prepare(int writerCount, int fileBytes) throws IOException {
+        byte[] noise = new byte[64 << 10];
+        sources.clear();
+        for (int i = 0; i < writerCount; i++) {
+            Path source = directory.resolve("source-" + i);
+            try (OutputStream out = Files.newOutputStream(source)) {
+                for (int left = fileBytes; left > 0; left -= noise.length) {
+                    ThreadLocalRandom.current().nextBytes(noise);
+                    out.write(noise, 0, Math.min(left, noise.length));
+                }
+            }
+            RatisChain.sync(source);
+            sources.add(source);
+        }
+        return "ok";
+    }
+
+    /** Returns the median and the maximum latency of the puts, in nanoseconds. */
+    private String write(String prefix, int files, boolean isStream) throws Exception {
+        long[] nanos = new long[files];
+        AtomicInteger next = new AtomicInteger();
+        List<Future<?>> running = new ArrayList<>();
+        for (Path source : sources) {
+            running.add(writers.submit(() -> {
+                for (int i = next.getAndIncrement(); i < files; i = next.getAndIncrement()) {
+                    // A node would copy a known content from its own disk.
+                    Files.writeString(source, prefix + i, StandardOpenOption.WRITE);
+                    long begun = System.nanoTime();
+                    server.put(prefix + i, source, isStream);
+                    nanos[i] = System.nanoTime() - begun;
+                }
+                return source;
+            }));
+        }
+        for (Future<?> writer : running) {
+            writer.get(IngestGroup.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        }
+        return Result.quantile(nanos, 0.5) + " " + Result.quantile(nanos, 1);
+    }
+
+    /** An application's server with the plugin. */
+    private static final class Plugin implements Server {
+        private final FileReplicationServer server;
+
+        Plugin(Path directory, RaftPeer self, RaftGroup group, RaftProperties properties) throws Exception {
+            Path secret = Files.writeString(directory.resolve("secret"), "5a".repeat(32));
+            Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
+            properties.set(FileReplicationConfigKeys.Trash.TIME_KEY, "0s");
+            server = FileReplicationServer.newBuilder()
+                    .setServerId(self.getId())
+                    .setGroup(group)
+                    .setProperties(properties)
+                    .setStateMachine(new BaseStateMachine())
+                    .setFiles(directory, NettyConfigKeys.DataStream.port(properties))
+                    .build();
+            server.start();
+        }
+
+        @Override
+        public boolean isReady() {
+            return server.group(GROUP).fullyCaughtUp();
+        }
+
+        @Override
+        public void put(String name, Path source, boolean isStream) throws Exception {
+            if (isStream) {
+                try (ReadableByteChannel stream = new UnknownSize(FileChannel.open(source))) {
+                    server.files(GROUP).put(FilePath.of(name), stream, Attributes.NONE);
+                }
+            } else {
+                server.files(GROUP).put(FilePath.of(name), source, Attributes.NONE);
+            }
+        }
+
+        @Override
+        public void clear() throws Exception {
+            FileReplication files = server.files(GROUP);
+            files.awaitCurrent().get(IngestGroup.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+            List<FileEntry> all = files.list("", null, 1_000);
+            if (!all.isEmpty()) {
+                try (FileChange change = files.change()) {
+                    all.forEach(file -> change.delete(file.path()));
+                    change.commit();
+                }
+            }
+        }
+    }
+
+    /** Hides that a channel is a file. */
+    private record UnknownSize(FileChannel file) implements ReadableByteChannel {
+        @Override
+        public int read(ByteBuffer target) throws IOException {
+            return file.read(target);
+        }
+
+        @Override
+        public boolean isOpen() {
+            return file.isOpen();
+        }
+
+        @Override
+        public void close() throws IOException {
+            file.close();
+        }
+    }
+}
