@@ -110,8 +110,10 @@
     <coverage.argLine />
     <!-- Fewer page faults where the system has huge pages, and no full collections while classes are loaded. The processes of fr still verify their bytecode. -->
     <test.memory>-XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -XX:-UsePerfData -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote</test.memory>
+    <!-- No direct memory may wait for a collection. One process runs many members, and Netty takes more with more processors, so SizingIT has the tight limit. -->
+    <test.direct>-XX:+DisableExplicitGC -XX:MaxDirectMemorySize=2g</test.direct>
     <!-- Tests end before the C2 compiler pays off. Without it, they need a third less processor time, but the default code cache is too small. -->
-    <test.jvm>-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m ${test.memory}</test.jvm>
+    <test.jvm>-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=160m ${test.memory} ${test.direct}</test.jvm>
   </properties>
 
   <dependencyManagement>

@@ -12,11 +12,12 @@ import java.util.List;
 public final class Jvm {
     /**
      * Options that save processor time in a short process: no C2 compiler, less work for C1, no parallel collector, fewer page faults, and no full collection
-     * while classes are loaded.
+     * while classes are loaded. Direct memory is limited, and a shortage causes no collection.
      */
     public static final String OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions"
             + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn16m -XX:CompileThresholdScaling=6 -XX:-UsePerfData"
             + " -Dorg.apache.ratis.thirdparty.io.netty.allocator.numDirectArenas=1 -Dorg.apache.ratis.thirdparty.io.netty.allocator.numHeapArenas=1"
+            + " -XX:+DisableExplicitGC -XX:MaxDirectMemorySize=512m"
             + " -Djava.io.tmpdir=" + temporaryDirectory();
 
     private Jvm() {}

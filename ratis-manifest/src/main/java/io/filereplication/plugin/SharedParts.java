@@ -156,6 +156,7 @@ final class SharedParts implements AutoCloseable {
         metrics.close();
         applicationThreads.releaseIdleWorkers();
         responders.shutdownNow();
+        capacity.releaseBuffers();
         secretsThread.close();
         scheduler.close();
     }

@@ -6,6 +6,7 @@ import io.filereplication.serve.AnswerChannel;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.wire.ServerSessions;
+import io.filereplication.workaround.PendingWrites;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
@@ -124,11 +125,19 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
 
     /** {@code ReadStream.write} sends the whole buffer as one message, and does not change its position. */
     private static AnswerChannel channel(WritableByteChannel stream) {
-        return (ByteBuffer message) -> {
-            int length = message.remaining();
-            int written = stream.write(message);
-            if (written != length) {
-                throw new IOException("The data stream took " + written + " of " + length + " bytes");
+        return new AnswerChannel() {
+            @Override
+            public void send(ByteBuffer message) throws IOException {
+                int length = message.remaining();
+                int written = stream.write(message);
+                if (written != length) {
+                    throw new IOException("The data stream took " + written + " of " + length + " bytes");
+                }
+            }
+
+            @Override
+            public void afterSends(Runnable action) {
+                PendingWrites.afterAll(stream, action);
             }
         };
     }

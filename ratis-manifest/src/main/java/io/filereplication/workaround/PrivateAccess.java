@@ -77,8 +77,13 @@ public final class PrivateAccess {
 
     static final PrivateAccess ACCEPT_LOG = new PrivateAccess(
             "Ratis logs each probe of its data port",
-            "set the level of Netty's LoggingHandler to WARN",
+            "set the levels of LoggingHandler and DataStreamManagement to WARN",
             field("netty.server.NettyServerStreamRpc", "channelFuture", Future.class));
+
+    static final PrivateAccess PENDING_WRITES = new PrivateAccess(
+            "each transfer that breaks off holds 1 MiB of direct memory until a garbage collection",
+            "do not set -XX:+DisableExplicitGC",
+            field("netty.server.ReadStreamManagement$ReadStream", "ctx", Object.class));
 
     static final PrivateAccess PEER_CHANNEL = new PrivateAccess(
             "writes stop for minutes if a firewall forgets an idle connection",
@@ -116,6 +121,7 @@ public final class PrivateAccess {
             NETTY_SNAPSHOT,
             CLIENT_CHANNEL,
             ACCEPT_LOG,
+            PENDING_WRITES,
             PEER_CHANNEL,
             CACHE_EVICTION,
             SERVER_LIFE_CYCLE);

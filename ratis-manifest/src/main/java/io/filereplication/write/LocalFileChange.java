@@ -30,7 +30,7 @@ import org.slf4j.LoggerFactory;
 /** The {@link FileChange} of a real node. Copies the bytes of each put to this node's disk, and hands them to its {@link LocalCommit}. Not thread-safe. */
 final class LocalFileChange extends ChangeDraft {
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileChange.class);
-    private static final int COPY_BYTES = 1 << 20;
+    private static final int COPY_BYTES = 256 << 10;
     private static final int MAX_OPEN_FILES = 32;
     private static final int MIN_COPY_BYTES = 8 * 1024;
 
@@ -75,7 +75,7 @@ final class LocalFileChange extends ChangeDraft {
             if (ofStream != null) {
                 node.forwarder().forward(file, path, ofStream, commit::isReleased);
             }
-            // Allocating a megabyte of direct memory costs more than copying a small file.
+            // On the heap, because only a collection would free a direct buffer. A short stream needs no large one.
             ByteBuffer buffer = ByteBuffer.allocate(MIN_COPY_BYTES);
             long copied = 0;
             for (int read = source.channel().read(buffer);
@@ -83,8 +83,7 @@ final class LocalFileChange extends ChangeDraft {
                     read = source.channel().read(buffer)) {
                 copied += read;
                 if (!buffer.hasRemaining() && buffer.capacity() < copyBytes(source.sizeHint())) {
-                    buffer = ByteBuffer.allocateDirect(copyBytes(source.sizeHint()))
-                            .put(buffer.flip());
+                    buffer = ByteBuffer.allocate(copyBytes(source.sizeHint())).put(buffer.flip());
                 } else if (!buffer.hasRemaining()) {
                     write(file, buffer.flip());
                     buffer.clear();
@@ -159,8 +158,8 @@ final class LocalFileChange extends ChangeDraft {
     }
 
     /**
-     * Returns the size of the copy buffer. Small files get a small buffer, because allocating a megabyte takes a tenth of the
-     * time of a small put. The size is only a hint: the source may have grown.
+     * Returns the size of the copy buffer. Small files get a small buffer, because allocating a large one slows down
+     * a small put. The size is only a hint: the source may have grown.
      */
     static int copyBytes(long sizeHint) {
         return sizeHint > 0 ? (int) Math.min(Math.max(sizeHint, MIN_COPY_BYTES), COPY_BYTES) : COPY_BYTES;

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.within;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.pull.PullNumber;
 import io.filereplication.testing.PrometheusParser;
+import io.filereplication.time.Garbage;
 import io.filereplication.time.ManualScheduler;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
@@ -47,7 +48,7 @@ class MicrometerExportTest {
         try (SnapshotMetrics shipped = new SnapshotMetrics(newMember(), () -> new Numbers(1, 2, 3, 4, 5))) {
             node.add(shipped);
             update();
-            System.gc();
+            Garbage.collect();
 
             assertSameAsOurText();
         }

@@ -2,18 +2,24 @@ package io.filereplication.plugin;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
+import io.filereplication.OpenFile;
+import io.filereplication.StorageException;
 import io.filereplication.s3.Call;
 import io.filereplication.s3.S3Endpoint;
 import io.filereplication.time.Callbacks;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -28,6 +34,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -114,6 +121,63 @@ class ApplicationThreadsTest {
         assertS3Works();
         assertThat(resultOf(files.deleteAsync(FILE))).isTrue();
         assertThat(all).isNotDone();
+    }
+
+    @Test
+    void anInterruptedReaderLeavesADeletedFileOpenForTheOthers() throws Exception {
+        try (OpenFile file = files.open(files.put(FILE, source, Attributes.NONE))) {
+            files.delete(FILE);
+            ByteBuffer bytes = ByteBuffer.allocate(100);
+
+            assertThat(whileInterrupted(() -> file.read(bytes, 0)))
+                    .isInstanceOfSatisfying(
+                            StorageException.class,
+                            e -> assertThat(e.kind()).isEqualTo(StorageException.Kind.INTERRUPTED));
+
+            file.read(bytes, 0);
+            assertThat(StandardCharsets.UTF_8.decode(bytes.flip()).toString()).isEqualTo("content");
+        }
+    }
+
+    @Test
+    void interruptedCallsLeaveTheNodeIntact() throws Exception {
+        FileEntry entry = files.put(FILE, source, Attributes.NONE);
+        FilePath other = FilePath.of("other");
+        try (FollowedViews views = files.follow("", directory.resolve("views"));
+                FileChange filled = files.change().put(other, source, Attributes.NONE);
+                FileChange copy = files.change()) {
+            List<ThrowingCallable> calls = List.of(
+                    filled::commit,
+                    () -> copy.copy(entry, other, Attributes.NONE).commit(),
+                    () -> files.put(FILE, source, Attributes.NONE),
+                    () -> files.delete(other),
+                    () -> files.open(FILE).close(),
+                    () -> files.verify(entry, 0),
+                    () -> files.view("", directory.resolve("view")),
+                    () -> files.follow("", directory.resolve("views")).close(),
+                    () -> views.acquire(TIMEOUT).close(),
+                    () -> files.deleted(""),
+                    files::emptyTrash);
+            for (ThrowingCallable call : calls) {
+                var unused = whileInterrupted(call);
+
+                files.open(FILE).close();
+                files.put(FilePath.of("next/" + calls.indexOf(call)), source, Attributes.NONE);
+                try (FollowedViews.Lease lease = views.acquire(TIMEOUT)) {
+                    assertThat(lease.directory().resolve(FILE.value())).hasContent("content");
+                }
+            }
+        }
+    }
+
+    /** Returns the failure of {@code call}, or null. */
+    private static Throwable whileInterrupted(ThrowingCallable call) {
+        Thread.currentThread().interrupt();
+        try {
+            return catchThrowable(call);
+        } finally {
+            Thread.interrupted();
+        }
     }
 
     private void assertS3Works() throws Exception {

@@ -7,6 +7,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.status.NodeStatus;
+import io.filereplication.time.Garbage;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.nio.file.Files;
@@ -100,7 +101,7 @@ class ServerLifeTest {
         List<WeakReference<Object>> closed = runAndClose();
 
         await().atMost(TIMEOUT).pollInterval(Duration.ofSeconds(1)).untilAsserted(() -> {
-            System.gc();
+            Garbage.collect();
             assertThat(closed).allMatch(part -> part.refersTo(null));
         });
     }

@@ -271,7 +271,7 @@ final class FileReplicationTest {
     @Test
     void whatIsCopiedAtATimeIsNeverAFewBytes() {
         assertThat(List.of(0L, 1L, 10_000L, 1L << 40).stream().map(LocalFileChange::copyBytes))
-                .containsExactly(1 << 20, 8 << 10, 10_000, 1 << 20);
+                .containsExactly(256 << 10, 8 << 10, 10_000, 256 << 10);
     }
 
     @Test

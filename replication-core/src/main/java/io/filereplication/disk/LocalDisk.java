@@ -4,6 +4,7 @@ import io.filereplication.StorageException;
 import io.filereplication.log.Closer;
 import java.io.File;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.AsynchronousFileChannel;
 import java.nio.channels.ClosedByInterruptException;
@@ -56,6 +57,9 @@ public final class LocalDisk implements Disk {
 
     private static final String LOCK = Names.OWN + "/lock";
     private static final int NAMING_LOCKS = 64;
+
+    /** The JDK copies a heap buffer through a direct one of the same size, which the thread keeps until it ends. */
+    private static final int HEAP_PIECE_BYTES = 256 << 10;
 
     /** A failed write counts as "disk full" if the free space is below this margin plus the size of the write. */
     private static final long FULL_MARGIN_BYTES = 1 << 20;
@@ -513,7 +517,7 @@ public final class LocalDisk implements Disk {
                 // Opening a pipe would block until another program writes to it.
                 return null;
             }
-            FileChannel channel = FileChannel.open(path, StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);
+            SharedReads channel = new SharedReads(path);
             Seen seen = null;
             try {
                 seen = seen(path);
@@ -720,7 +724,7 @@ public final class LocalDisk implements Disk {
     /** @param bytesNeeded above 0 if the step needs disk space, so that a full disk may be the cause */
     private StorageException failed(String what, IOException cause, long bytesNeeded) {
         String message = "Cannot " + what + ": " + reason(cause);
-        if (cause instanceof ClosedByInterruptException) {
+        if (cause instanceof ClosedByInterruptException || cause instanceof InterruptedIOException) {
             return new StorageException(StorageException.Kind.INTERRUPTED, "Cannot " + what + ": interrupted", cause);
         }
         return bytesNeeded > 0 && isFull(bytesNeeded + FULL_MARGIN_BYTES, cause)
@@ -745,12 +749,37 @@ public final class LocalDisk implements Disk {
         return "storage " + root;
     }
 
-    private record LocalReader(LocalDisk disk, Path path, FileChannel channel, FileStamp stamp) implements Reader {
+    /** A positional read or write of a channel. */
+    private interface Transfer {
+        int run(ByteBuffer bytes, long position) throws IOException;
+    }
+
+    /** Transfers at most {@link #HEAP_PIECE_BYTES} of a heap buffer, or all of a direct one. */
+    private static int transferPiece(Transfer transfer, ByteBuffer bytes, long position) throws IOException {
+        if (bytes.isDirect() || bytes.remaining() <= HEAP_PIECE_BYTES) {
+            return transfer.run(bytes, position);
+        }
+        int count = transfer.run(bytes.slice(bytes.position(), HEAP_PIECE_BYTES), position);
+        bytes.position(bytes.position() + Math.max(0, count));
+        return count;
+    }
+
+    private static int readInPieces(Transfer read, ByteBuffer target, long position) throws IOException {
+        int total = 0;
+        int count;
+        do {
+            count = transferPiece(read, target, position + total);
+            total += Math.max(0, count);
+        } while (count == HEAP_PIECE_BYTES && target.hasRemaining());
+        return total > 0 ? total : count;
+    }
+
+    private record LocalReader(LocalDisk disk, Path path, SharedReads channel, FileStamp stamp) implements Reader {
 
         @Override
         public int read(ByteBuffer target, long position) throws StorageException {
             try {
-                return channel.read(target, position);
+                return readInPieces(channel::read, target, position);
             } catch (IOException e) {
                 throw disk.failed("read " + path, e, 0);
             }
@@ -790,7 +819,7 @@ public final class LocalDisk implements Disk {
         public int read(ByteBuffer target, long position) throws StorageException {
             endDirect();
             try {
-                return channel.read(target, position);
+                return readInPieces(channel::read, target, position);
             } catch (IOException e) {
                 throw failed("read " + path, e, 0);
             }
@@ -802,7 +831,7 @@ public final class LocalDisk implements Disk {
             long at = position;
             try {
                 while (bytes.hasRemaining()) {
-                    at += channel.write(bytes, at);
+                    at += transferPiece(channel::write, bytes, at);
                     length = Math.max(length, at);
                 }
             } catch (IOException e) {

@@ -7,10 +7,17 @@ import java.nio.ByteBuffer;
  * Sends the messages of one response. Thread-safe. A send blocks until the bytes have been written; an interrupt aborts
  * it.
  *
- * <p>After a failed or interrupted send, the channel may still read the message's memory. Do not reuse that memory.
+ * <p>After a failed or interrupted send, the channel may still read the message's memory. Reuse that memory only
+ * through {@link #afterSends}.
  */
 @FunctionalInterface
 public interface AnswerChannel {
     /** Sends the remaining bytes of {@code message} as one message. The position of {@code message} is unspecified afterwards. */
     void send(ByteBuffer message) throws IOException;
+
+    /**
+     * Runs {@code action} when the channel no longer reads the memory of any earlier message, or never if the channel
+     * cannot tell. Neither this method nor the action may block.
+     */
+    default void afterSends(Runnable action) {}
 }

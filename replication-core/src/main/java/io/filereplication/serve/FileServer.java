@@ -295,8 +295,7 @@ public final class FileServer implements AutoCloseable {
             if (sent) {
                 capacity.buffers.giveBack(buffer);
             } else {
-                // A failed channel may still be reading from the buffer.
-                capacity.buffers.discard();
+                capacity.buffers.giveBackLater(buffer, out);
             }
             counters.ended(peer);
         }

@@ -117,6 +117,11 @@ public final class ServeCapacity {
         }
     }
 
+    /** Leaves the buffers to the other nodes of this process, and to later ones. Call this when the node closes. */
+    public void releaseBuffers() {
+        buffers.close();
+    }
+
     /** Number of messages for groups that this node does not serve. */
     public long unserved() {
         return unserved.sum();

@@ -3,26 +3,31 @@ package io.filereplication.serve;
 import io.filereplication.wire.Protocol;
 import java.nio.ByteBuffer;
 import java.util.ArrayDeque;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 
 /**
  * A pool of direct buffers, each for one chunk with its headers. The pool keeps as many buffers as were ever used at once.
  * Thread-safe.
  *
- * <p>A buffer returns to the pool when no thread reads it any more. After a failed or aborted send, the channel may still read
- * the buffer. Such a buffer is dropped and freed later, and the next transfer gets a new one.
+ * <p>No buffer is left to the garbage collector, which may not run before the direct memory is exhausted. The buffers of
+ * a closed pool, and those of failed sends, become spares for any pool of the process.
  */
 final class TransferBuffers {
     /** Space for the frame of one chunk and many short messages. */
     static final int BYTES = Protocol.CHUNK_BYTES + 4_096;
 
+    private static final Queue<ByteBuffer> SPARE = new ConcurrentLinkedQueue<>();
+
     private final ArrayDeque<ByteBuffer> free = new ArrayDeque<>();
     private int taken;
+    private boolean isClosed;
 
-    /** Returns a buffer for one transfer. The caller must give it back or drop it with {@link #discard}. */
+    /** Returns a buffer for one transfer. The caller must give it back. */
     ByteBuffer take() {
         ByteBuffer buffer;
         synchronized (this) {
-            buffer = free.poll();
+            buffer = free.isEmpty() ? SPARE.poll() : free.poll();
         }
         if (buffer == null) {
             buffer = ByteBuffer.allocateDirect(BYTES);
@@ -35,12 +40,25 @@ final class TransferBuffers {
 
     synchronized void giveBack(ByteBuffer buffer) {
         taken--;
-        free.push(buffer);
+        if (isClosed) {
+            SPARE.add(buffer);
+        } else {
+            free.push(buffer);
+        }
     }
 
-    /** Drops a taken buffer that a channel may still read. */
-    synchronized void discard() {
-        taken--;
+    /** Gives back the buffer of a failed response. No transfer gets the buffer while {@code out} may still read it. */
+    void giveBackLater(ByteBuffer buffer, WatchedChannel out) {
+        synchronized (this) {
+            taken--;
+        }
+        out.afterSends(() -> SPARE.add(buffer));
+    }
+
+    synchronized void close() {
+        isClosed = true;
+        SPARE.addAll(free);
+        free.clear();
     }
 
     synchronized int taken() {

@@ -66,6 +66,11 @@ final class WatchedChannel {
         }
     }
 
+    /** See {@link AnswerChannel#afterSends}. */
+    void afterSends(Runnable action) {
+        out.afterSends(action);
+    }
+
     private synchronized void throwIfGivenUp() throws IOException {
         if (givenUp) {
             throw new IOException("The peer stopped reading its answer, or the server is closing");

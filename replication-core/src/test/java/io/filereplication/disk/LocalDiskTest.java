@@ -27,6 +27,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -416,6 +417,24 @@ final class LocalDiskTest extends DiskContract {
                 assertThat(Thread.interrupted()).isTrue();
             }
         }
+    }
+
+    @Test
+    void aLargeHeapBufferLeavesLittleDirectMemoryWithItsThread() throws Exception {
+        byte[] content = new byte[32 << 20];
+        new Random(1).nextBytes(content);
+        ByteBuffer read = ByteBuffer.allocate(content.length + 1);
+        long before = DirectMemory.usedBytes();
+        try (Disk disk = disk();
+                Disk.Writer out = disk.write("a")) {
+            out.write(ByteBuffer.wrap(content), 0);
+            try (Disk.Reader in = Objects.requireNonNull(disk.read("a"))) {
+                assertThat(in.read(read, 0)).isEqualTo(content.length);
+                assertThat(read.flip().mismatch(ByteBuffer.wrap(content))).isNegative();
+                assertThat(in.read(read, content.length)).isNegative();
+            }
+        }
+        assertThat(DirectMemory.usedBytes() - before).isLessThan(1 << 20);
     }
 
     /** A thread of the application can write the journal. An interrupt aborts neither the write nor the fsync. */

@@ -129,7 +129,7 @@ class SharedThreadsTest {
         try (Scheduler other = shared.newScheduler("other", 1)) {
             WeakReference<?> owner = scheduleAndClose();
             while (owner.get() != null) {
-                System.gc();
+                Garbage.collect();
                 assertRuns(other);
             }
         }

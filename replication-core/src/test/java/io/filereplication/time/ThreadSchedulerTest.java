@@ -139,7 +139,7 @@ class ThreadSchedulerTest {
         WeakReference<Thread> thread = new WeakReference<>(pool.own(new Thread(() -> {})));
 
         await().atMost(Duration.ofSeconds(20)).until(() -> {
-            System.gc();
+            Garbage.collect();
             return thread.refersTo(null);
         });
         pool.releaseIdleWorkers(); // keeps the owner reachable
