@@ -151,8 +151,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     : groups.isFormerFileGroup(group) ? null : others.apply(group);
             // The application may have added the group, with a manifest inside its state machine.
             parts = groups.find(group);
-            StateMachine returned =
-                    own == null ? known(groups.leftOver(group)) : shipping.ship(group, known(own), parts);
+            StateMachine returned = own == null
+                    ? known(groups.leftOver(group))
+                    : shipping.ship(group, known(own), parts, setup::isIntercepted);
             setup.onRegistered(group, own, returned);
             return returned;
         };
@@ -592,9 +593,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 Hooks hooks = Hooks.install(
                         installedIn,
                         serving,
-                        shipping.noteUseOf(new RaftInterceptors(
+                        new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
-                                interceptors(opened, addresses, shipping, onDemand, mismatch))));
+                                interceptors(opened, addresses, shipping, onDemand, mismatch)));
                 ServerInspection setup = new ServerInspection(
                         shared, hooks, earlier, shipsSnapshots, opened, id -> onDemand.state(id) != null);
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);

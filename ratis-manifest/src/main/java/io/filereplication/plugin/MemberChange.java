@@ -27,6 +27,7 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
@@ -65,6 +66,8 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MemberChange {
     private static final Duration PAUSE = Duration.ofMillis(300);
+    /** The longest time between two requests to a leader that is busy with a change. */
+    private static final Duration MAX_BUSY_PAUSE = Duration.ofSeconds(30);
     /** An older log entry does not prove that the members that applied it still follow the log. */
     private static final Duration MAX_PROOF_AGE = Duration.ofSeconds(5);
     /** Members get this long to confirm a log entry, even after the timeout. Otherwise the failure would blame healthy members. */
@@ -394,6 +397,8 @@ public final class MemberChange {
         private boolean isCountCutShort;
         /** The voters under which this attempt has ended the round. Each further end would expire the running puts. */
         private List<RaftPeer> votersOfRound = List.of();
+        /** Grows with each consecutive request that finds the leader busy with a change. */
+        private Duration busyPause = Duration.ZERO;
 
         Attempt(String notDone, Deadline deadline) {
             this.notDone = notDone;
@@ -429,9 +434,28 @@ public final class MemberChange {
                     if (deadline.isOver()) {
                         throw notConfirmed(now, e);
                     }
+                    pauseAfter(e, now);
                 }
-                pause("waiting for the leader");
             }
+        }
+
+        /**
+         * A leader stays busy for as long as a new member waits for its snapshot, and logs a stack trace for each request
+         * meanwhile. So the pause grows, but ends as soon as the members change.
+         */
+        private void pauseAfter(IOException failure, Members now) throws MemberChangeException, InterruptedException {
+            if (!(failure instanceof ReconfigurationInProgressException)) {
+                busyPause = Duration.ZERO;
+            } else if (busyPause.compareTo(MAX_BUSY_PAUSE) < 0) {
+                busyPause = busyPause.plus(PAUSE);
+            }
+            Deadline retry = new Deadline(time, busyPause);
+            do {
+                pause("waiting for the leader");
+            } while (!retry.isOver()
+                    && !deadline.isOver()
+                    && group.hasLeader()
+                    && members().isSame(now));
         }
 
         /** Returns false if the voters have changed meanwhile. The quorum is checked last, so that its proof is fresh. */

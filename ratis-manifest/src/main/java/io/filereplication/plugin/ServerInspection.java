@@ -75,6 +75,11 @@ final class ServerInspection {
         this.isOnDemand = isOnDemand;
     }
 
+    /** Returns true once a server has got the plugin's interceptors. */
+    boolean isIntercepted() {
+        return hooks.isCustomizerUsed();
+    }
+
     void onRegistryCreated() {
         hasRegistry = true;
     }
@@ -152,12 +157,23 @@ final class ServerInspection {
                     node.properties,
                     hooks,
                     shipsSnapshots,
+                    hasFileGroup(server),
                     hasRegistry,
                     isNetworkTrusted));
         } catch (IllegalArgumentException e) {
             server.getGroupIds().forEach(group -> earlier.setRejected(group, !earlier.hasRun(group)));
             throw e;
         }
+    }
+
+    private boolean hasFileGroup(RaftServer server) {
+        for (RaftGroupId id : server.getGroupIds()) {
+            GroupParts files = fileGroups.find(id);
+            if (files != null && files.hasStateMachine()) {
+                return true;
+            }
+        }
+        return !fileGroups.withFilesBeside().isEmpty();
     }
 
     /** Returns true if the server has given a file group to another state machine. Such a group has never worked. */

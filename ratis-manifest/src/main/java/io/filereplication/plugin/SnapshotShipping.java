@@ -21,9 +21,9 @@ import java.nio.file.Path;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.server.GrpcServices;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -46,9 +46,6 @@ final class SnapshotShipping {
     private final DataStreamServing serving;
     private final Consumer<RaftServer> onServer;
     private final Map<RaftGroupId, Group> groups = new ConcurrentHashMap<>();
-
-    /** True once a server has got the plugin's interceptors, without which no download starts. */
-    private volatile boolean isIntercepted;
 
     /**
      * Creates an object without groups.
@@ -79,21 +76,16 @@ final class SnapshotShipping {
         return OwnTransfer.isRatisOn(applications);
     }
 
-    /** Returns a customizer that calls {@code interceptors}, and notes that a server uses them. */
-    GrpcServices.Customizer noteUseOf(GrpcServices.Customizer interceptors) {
-        return (builder, types) -> {
-            isIntercepted = true;
-            return interceptors.customize(builder, types);
-        };
-    }
-
     /**
      * Returns a state machine for Ratis that ships the snapshots of {@code own}, or {@code own} itself if Ratis or the
-     * application transfers them. {@code replicated} is null for a group without files.
+     * application transfers them.
+     *
+     * @param replicated null for a group without files
+     * @param hasGate true once the server uses the {@link #gate}, without which no download starts
      */
-    StateMachine ship(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated) {
+    StateMachine ship(RaftGroupId id, StateMachine own, @Nullable GroupParts replicated, BooleanSupplier hasGate) {
         if (replicated != null && replicated.hasStateMachine()) {
-            return shipFileGroup(id, own, replicated);
+            return shipFileGroup(id, own, replicated, hasGate);
         }
         if (!shipsApplications) {
             return own;
@@ -112,7 +104,7 @@ final class SnapshotShipping {
         return wrap(id, own, replicated);
     }
 
-    private StateMachine shipFileGroup(RaftGroupId id, StateMachine own, GroupParts files) {
+    private StateMachine shipFileGroup(RaftGroupId id, StateMachine own, GroupParts files, BooleanSupplier hasGate) {
         if (isRatisTransferOn()) {
             return own;
         }
@@ -122,7 +114,7 @@ final class SnapshotShipping {
             return own;
         }
         // The application may request the state machine before it builds the server.
-        manifest.relyOnShippingIf(() -> isIntercepted);
+        manifest.relyOnShippingIf(hasGate);
         return wrap(id, own, files);
     }
 

@@ -1,5 +1,6 @@
 package io.filereplication.setup;
 
+import io.filereplication.shipping.OwnTransfer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -18,6 +19,7 @@ import org.apache.ratis.server.RaftServerConfigKeys.Log.Appender;
  *
  * @param self the plugin's id
  * @param properties the plugin's copy
+ * @param hasFileGroup true if a group has the plugin's own state machine
  * @param hasRegistry true if the application has requested the plugin's registry
  */
 public record BuiltServer(
@@ -26,6 +28,7 @@ public record BuiltServer(
         RaftProperties properties,
         Hooks hooks,
         boolean shipsSnapshots,
+        boolean hasFileGroup,
         boolean hasRegistry,
         boolean isNetworkTrusted)
         implements Rules.Facts {
@@ -64,7 +67,7 @@ public record BuiltServer(
             } else {
                 // Files travel without the interceptors, but snapshots do not.
                 findings.add(
-                        shipsSnapshots,
+                        shipsSnapshots || (hasFileGroup && !OwnTransfer.isRatisOn(server.getProperties())),
                         "The plugin's gRPC customizer was replaced, so its workarounds and its snapshot transfer are off: call"
                                 + " GrpcConfigKeys.Server.setServicesCustomizer before the plugin is built");
             }

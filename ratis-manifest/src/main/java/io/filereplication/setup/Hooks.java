@@ -30,7 +30,7 @@ public final class Hooks {
         return hooks;
     }
 
-    boolean isCustomizerUsed() {
+    public boolean isCustomizerUsed() {
         return isCustomizerUsed;
     }
 

@@ -1,5 +1,6 @@
 package io.filereplication.setup;
 
+import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.workaround.AppendEntriesFix;
 import io.filereplication.workaround.SnapshotChunkFix;
@@ -113,7 +114,7 @@ public record ServerSettings(
     }
 
     void fitSnapshotChunks(Findings findings) {
-        if (!shipsSnapshots) {
+        if (!shipsSnapshots && OwnTransfer.isRatisOn(properties)) {
             SnapshotChunkFix.fitIntoMessage(properties, findings::doubt);
         }
     }

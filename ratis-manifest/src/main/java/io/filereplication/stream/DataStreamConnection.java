@@ -416,7 +416,7 @@ final class DataStreamConnection {
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE,
                         "The response on " + name + " ended early: the server at " + address()
-                                + " may be starting, or may lack the plugin or the group");
+                                + " may be starting, or may lack the plugin or the group, or may need an upgrade");
             }
             return new ReplyPacket(reply);
         }

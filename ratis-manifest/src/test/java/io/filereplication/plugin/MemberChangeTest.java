@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.BitSet;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -23,6 +24,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -154,7 +156,7 @@ final class MemberChangeTest {
             }
             if (rejections > 0) {
                 rejections--;
-                throw new IOException("Another change is in progress");
+                throw new ReconfigurationInProgressException("Another change is in progress");
             }
             if (!present.equals(members)) {
                 throw new IOException("The members have changed");
@@ -186,6 +188,22 @@ final class MemberChangeTest {
 
     private void add() throws Exception {
         change().add(peer("d"), WAIT);
+    }
+
+    @Test
+    void aLeaderThatWaitsForANewMemberGetsFewRequestsAndItsSuccessIsNoticedAtOnce() throws Exception {
+        group.rejections = 10_000;
+        pauses.addAll(Collections.nCopies(2_000, () -> {})); // ten minutes
+        pauses.add(() -> {
+            assertThat(10_000 - group.rejections).isLessThan(100);
+            group.rejections = 0;
+            group.members = voters("a", "b", "c", "d");
+        });
+        pauses.add(() -> {});
+
+        assertThat(change().add(peer("d"), Duration.ofHours(1))).hasSize(4);
+
+        assertThat(pauses).as("no pause follows the change").hasSize(1);
     }
 
     private void remove(String id) throws Exception {

@@ -214,6 +214,19 @@ class SetupCheckTest {
     }
 
     @Test
+    void rejectsSuchACustomizerIfOnlyTheFileGroupIsShipped() {
+        shipsSnapshots = false;
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, false);
+        addFilesBeside();
+        assertRejected(
+                server -> {
+                    withRegistry(server);
+                    GrpcConfigKeys.Server.setServicesCustomizer(parameters, (builder, types) -> builder);
+                },
+                "setServicesCustomizer before the plugin is built");
+    }
+
+    @Test
     void rejectsAnotherServerId() {
         pluginChange = builder -> builder.setServerId(RaftPeerId.valueOf("n7"));
         assertRejected(server -> {}, "The plugin has the id n7, but the server has n1");
