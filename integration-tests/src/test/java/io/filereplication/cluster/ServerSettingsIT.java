@@ -12,23 +12,41 @@ import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.GroupSettings;
 import io.filereplication.plugin.ReplicatedGroup;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiConsumer;
 import java.util.function.Supplier;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.grpc.GrpcTlsConfig;
+import org.apache.ratis.grpc.server.GrpcLogAppender;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.rpc.RpcFactory;
+import org.apache.ratis.rpc.RpcType;
+import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.leader.FollowerInfo;
+import org.apache.ratis.server.leader.LeaderState;
+import org.apache.ratis.server.leader.LogAppender;
+import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
+import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -52,19 +70,30 @@ class ServerSettingsIT {
     /** False if only the plugin knows the addresses of these ports, as in a group whose configuration never had them. */
     private boolean groupHasOwnPorts = true;
 
+    /** Changes the peer with this id. */
+    private BiConsumer<String, RaftPeer.Builder> peerChange = (id, peer) -> {};
+
+    private RaftPeer published(RaftPeer peer) {
+        RaftPeer.Builder published = RaftPeer.newBuilder(peer)
+                .setClientAddress(ownPorts.contains("client") ? "127.0.0.1:" + FreePorts.next() : "")
+                .setAdminAddress(ownPorts.contains("admin") ? "127.0.0.1:" + FreePorts.next() : "");
+        peerChange.accept(peer.getId().toString(), published);
+        return published.build();
+    }
+
     private final class Server extends Member {
         private FileReplicationPlugin plugin;
         private ReplicatedGroup files;
 
+        private RaftGroupId fileGroup;
+
         Server(RaftPeer peer, Path home, RaftProperties settings) {
-            super(
-                    RaftPeer.newBuilder(peer)
-                            .setClientAddress(ownPorts.contains("client") ? "127.0.0.1:" + FreePorts.next() : "")
-                            .setAdminAddress(ownPorts.contains("admin") ? "127.0.0.1:" + FreePorts.next() : "")
-                            .build(),
-                    home,
-                    settings);
+            super(published(peer), home, settings);
             servers.add(this);
+        }
+
+        RaftServer.Division ofFiles() {
+            return division(fileGroup);
         }
 
         @Override
@@ -76,11 +105,11 @@ class ServerSettingsIT {
                     volumes.stream()
                             .map(name -> directory().resolve(name).toFile())
                             .toList());
-            if (ownPorts.contains("client")) {
+            if (ownPorts.contains("client") && !peer().getClientAddress().isEmpty()) {
                 GrpcConfigKeys.Client.setHost(own, "127.0.0.1");
                 GrpcConfigKeys.Client.setPort(own, port(peer().getClientAddress()));
             }
-            if (ownPorts.contains("admin")) {
+            if (ownPorts.contains("admin") && !peer().getAdminAddress().isEmpty()) {
                 GrpcConfigKeys.Admin.setHost(own, "127.0.0.1");
                 GrpcConfigKeys.Admin.setPort(own, port(peer().getAdminAddress()));
             }
@@ -98,6 +127,7 @@ class ServerSettingsIT {
                 throw new IOException(e);
             }
             files = plugin.group(group.getGroupId());
+            fileGroup = RaftGroupId.valueOf(files.manifest().group().value());
             plugin.start(serve(
                     RaftServer.newBuilder()
                             .setGroup(groupHasOwnPorts ? group : withoutOwnPorts(group))
@@ -123,15 +153,16 @@ class ServerSettingsIT {
         return new TestCluster(directory, size, properties, Server::new);
     }
 
-    /** Each server puts a file, so a follower writes too. Each put needs all servers. */
+    /** Each running server puts a file, so a follower writes too. */
     private void assertFilesWork(TestCluster cluster, String prefix) throws Exception {
-        cluster.await("the files are ready", () -> servers.stream().allMatch(server -> server.files.fullyCaughtUp()));
-        for (Server origin : servers) {
+        List<Server> running = servers.stream().filter(Member::isRunning).toList();
+        cluster.await("the files are ready", () -> running.stream().allMatch(server -> server.files.fullyCaughtUp()));
+        for (Server origin : running) {
             FilePath path = FilePath.of(prefix + origin.id());
             origin.files
                     .files()
                     .put(path, Files.writeString(directory.resolve("source"), origin.id()), Attributes.NONE);
-            for (Server server : servers) {
+            for (Server server : running) {
                 server.files.files().awaitLocal(path, TestCluster.TIMEOUT).get();
                 assertThat(server.storageRoot().resolve(path.value())).hasContent(origin.id());
             }
@@ -174,6 +205,10 @@ class ServerSettingsIT {
                     case "server" -> GrpcConfigKeys.Server.setTlsConf(parameters, ours);
                     case "client" -> GrpcConfigKeys.Client.setTlsConf(parameters, others);
                     case "admin" -> GrpcConfigKeys.Admin.setTlsConf(parameters, others);
+                    case "stream" -> {
+                        NettyConfigKeys.DataStream.Server.setTlsConf(parameters, ours);
+                        NettyConfigKeys.DataStream.Client.setTlsConf(parameters, ours);
+                    }
                     default -> throw new IllegalArgumentException(role);
                 }
             }
@@ -245,6 +280,198 @@ class ServerSettingsIT {
             assertFilesWork(cluster.start(), "before-");
             TestCluster.together(servers, Member::stop);
             assertFilesWork(cluster.start(), "after-");
+        }
+    }
+
+    /** The warning about a data stream without TLS gives this advice. */
+    @Test
+    @Tag("slow")
+    void theDataStreamCanUseTheTlsOfGrpc() throws Exception {
+        useTls("default stream");
+        assertFilesWork();
+    }
+
+    @Test
+    void clientAndAdminAddressesOfAnotherServiceAreNeverCalled() throws Exception {
+        try (ServerSocketChannel service =
+                ServerSocketChannel.open().bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))) {
+            String address = "127.0.0.1:" + service.socket().getLocalPort();
+            peerChange = (id, peer) -> peer.setClientAddress(address).setAdminAddress(address);
+
+            assertFilesWork();
+
+            service.configureBlocking(false);
+            assertThat(service.accept()).isNull();
+        }
+    }
+
+    @Test
+    @Tag("slow")
+    void onlyOneMemberHasClientAndAdminPorts() throws Exception {
+        ownPorts = "client admin";
+        peerChange = (id, peer) -> {
+            if (id.equals("n1")) {
+                peer.setPriority(1);
+            } else {
+                peer.setClientAddress("").setAdminAddress("");
+            }
+        };
+        try (TestCluster cluster = cluster(2)) {
+            cluster.start()
+                    .await("n1 leads", () -> servers.get(0).ofFiles().getInfo().isLeaderReady());
+            assertFilesWork(cluster, "");
+        }
+    }
+
+    /** An application's own RPC type, whose log appender can leave out the periodic heartbeats. */
+    public static final class OwnGrpc implements RpcType {
+        private static final String QUIET_KEY = "test.quiet";
+
+        @Override
+        public String name() {
+            return getClass().getName();
+        }
+
+        @Override
+        public RpcFactory newFactory(Parameters parameters) {
+            return new GrpcFactory(parameters) {
+                @Override
+                public LogAppender newLogAppender(
+                        RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
+                    return new OwnAppender(division, leader, follower);
+                }
+            };
+        }
+    }
+
+    private static final class OwnAppender extends GrpcLogAppender {
+        private volatile boolean isTriggered;
+
+        OwnAppender(RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
+            super(division, leader, follower);
+        }
+
+        @Override
+        public void triggerHeartbeat() {
+            isTriggered = true;
+            super.triggerHeartbeat();
+        }
+
+        @Override
+        protected void resetHeartbeatTrigger() {
+            isTriggered = false;
+            super.resetHeartbeatTrigger();
+        }
+
+        @Override
+        public long getHeartbeatWaitTimeMs() {
+            boolean isQuiet = getServer().getRaftServer().getProperties().getBoolean(OwnGrpc.QUIET_KEY, false);
+            return (isQuiet && !isTriggered) ? 100 : super.getHeartbeatWaitTimeMs();
+        }
+    }
+
+    /** The second member is a listener, because a voter without heartbeats would begin an election. */
+    @Test
+    void withoutLogMetadataNoMemberWaitsForAPeriodicHeartbeat() throws Exception {
+        RaftServerConfigKeys.Log.setLogMetadataEnabled(properties, false);
+        RaftConfigKeys.Rpc.setType(properties, new OwnGrpc());
+        peerChange = (id, peer) -> peer.setStartupRole(id.equals("n1") ? RaftPeerRole.FOLLOWER : RaftPeerRole.LISTENER);
+        try (TestCluster cluster = cluster(2)) {
+            assertFilesWork(cluster.start(), "before-");
+            servers.get(0).server().getProperties().setBoolean(OwnGrpc.QUIET_KEY, true);
+
+            assertFilesWork(cluster, "after-");
+
+            cluster.await(
+                    "n2 has applied the last entry",
+                    () -> servers.get(1).files.manifest().appliedIndex()
+                            == servers.get(0).ofFiles().getRaftLog().getNextIndex() - 1);
+        }
+    }
+
+    /** Only n1 can win an election. The longest log would have the same effect as its priority. */
+    @Test
+    @Tag("slow")
+    void aLeaderThatHadLostItsQuorumCampaignsAgainDespiteAnEndlessWait() throws Exception {
+        properties.set(RaftServerConfigKeys.LeaderElection.LEADER_STEP_DOWN_WAIT_TIME_KEY, Long.MAX_VALUE + "ms");
+        peerChange = (id, peer) -> peer.setPriority(id.equals("n1") ? 1 : 0);
+        try (TestCluster cluster = cluster(2)) {
+            assertFilesWork(cluster.start(), "before-");
+            DivisionInfo first = servers.get(0).ofFiles().getInfo();
+            cluster.await("n1 leads", first::isLeaderReady);
+
+            cluster.stop(2);
+            cluster.await("n1 steps down", () -> !first.isLeader());
+
+            assertFilesWork(cluster.start(), "after-");
+        }
+    }
+
+    @Test
+    @Tag("slow")
+    void aMemberThatIsDownStopsNoPutDespiteALimitOfItsGap() throws Exception {
+        properties.set(RaftServerConfigKeys.Write.FOLLOWER_GAP_RATIO_MAX_KEY, "0.0005"); // two entries
+        try (TestCluster cluster = cluster(3)) {
+            assertFilesWork(cluster.start(), "before-");
+
+            cluster.stop(3);
+
+            assertFilesWork(cluster, "first-");
+            assertFilesWork(cluster, "second-");
+        }
+    }
+
+    /** Puts files, stops n1, and flips a bit in its log entry of "later-n1". Returns the damaged segment. */
+    private Path damageLogWithWarnAndReturn(TestCluster cluster) throws Exception {
+        properties.set(RaftServerConfigKeys.Log.CORRUPTION_POLICY_KEY, "WARN_AND_RETURN");
+        properties.set(RaftServerConfigKeys.Log.SEGMENT_SIZE_MAX_KEY, "64KB");
+        RaftServerConfigKeys.Snapshot.setTriggerWhenStopEnabled(properties, false);
+        assertFilesWork(cluster.start(), "earlier-");
+        assertFilesWork(cluster, "later-");
+        RaftStorage storage = servers.get(0).ofFiles().getRaftStorage();
+        cluster.stop(1);
+        for (LogSegmentPath segment : LogSegmentPath.getLogSegmentPaths(storage)) {
+            byte[] bytes = Files.readAllBytes(segment.getPath());
+            int position = new String(bytes, StandardCharsets.ISO_8859_1).indexOf("later-n1");
+            if (position >= 0) {
+                bytes[position] ^= 1;
+                return Files.write(segment.getPath(), bytes);
+            }
+        }
+        throw new AssertionError("The log lacks the entry");
+    }
+
+    @Test
+    void theOnlyVoterDoesNotDropItsLogAfterADamagedEntry() throws Exception {
+        try (TestCluster cluster = cluster(1)) {
+            Path segment = damageLogWithWarnAndReturn(cluster);
+            byte[] damaged = Files.readAllBytes(segment);
+
+            String error =
+                    assertThatThrownBy(cluster::start).rootCause().actual().getMessage();
+
+            assertThat(error).contains(segment.getFileName() + " is damaged");
+            assertThat(segment).hasBinaryContent(damaged);
+            assertThat(cluster.storageRoot(1).resolve("later-n1")).hasContent("n1");
+
+            // The error names this way out.
+            cluster.stop(1);
+            int intactBytes = Integer.parseInt(error.replaceFirst(".*after byte (\\d+).*", "$1"));
+            Files.write(segment, Arrays.copyOf(damaged, intactBytes));
+            assertFilesWork(cluster.start(), "after-");
+        }
+    }
+
+    @Test
+    @Tag("slow")
+    void oneOfThreeVotersGetsTheEntriesAfterADamagedOneAgain() throws Exception {
+        try (TestCluster cluster = cluster(3)) {
+            damageLogWithWarnAndReturn(cluster);
+
+            assertFilesWork(cluster.start(), "after-");
+
+            assertThat(servers.get(0).files.files().list("", null, 100)).hasSize(9);
+            assertThat(cluster.storageRoot(1).resolve("later-n1")).hasContent("n1");
         }
     }
 

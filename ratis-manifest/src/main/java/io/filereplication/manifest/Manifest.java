@@ -108,7 +108,8 @@ public final class Manifest implements ManifestView {
         this.log = NodeLog.of(group, System::nanoTime);
     }
 
-    private record SessionWatch(NodeId node, Runnable changed) {}
+    /** {@code node} is null for a watch of all sessions. */
+    private record SessionWatch(@Nullable NodeId node, Runnable changed) {}
 
     /** Adds the name of {@code node} to the log lines of this manifest. */
     void belongsTo(NodeId node) {
@@ -147,9 +148,15 @@ public final class Manifest implements ManifestView {
         watches.add(new SessionWatch(node, changed));
     }
 
+    /** Like {@link #watchSession}, for the entries of all nodes. */
+    @Internal
+    public void watchSessions(Runnable changed) {
+        watches.add(new SessionWatch(null, changed));
+    }
+
     private boolean isWatched(@Nullable NodeId node) {
         for (SessionWatch watch : watches) {
-            if (watch.node().equals(node)) {
+            if (node != null && node.equals(watch.node())) {
                 return true;
             }
         }
@@ -315,7 +322,7 @@ public final class Manifest implements ManifestView {
     /** Runs the watches of {@code node}'s session, or all watches if {@code node} is null. */
     private void watched(@Nullable NodeId node) {
         for (SessionWatch watch : watches) {
-            if (node == null || watch.node().equals(node)) {
+            if (node == null || watch.node() == null || node.equals(watch.node())) {
                 tell(watch.changed());
             }
         }

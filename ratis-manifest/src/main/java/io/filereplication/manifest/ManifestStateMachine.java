@@ -232,6 +232,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
                                 startAfter(found);
                                 log.deleteCovered(found.getIndex());
                             }
+                            TornLogEntries.requireNoSilentLoss(server, groupId, storage);
                             files.deleteInterruptedInstalls();
                             manifest.resume();
                         },

@@ -12,8 +12,10 @@ import java.nio.file.StandardOpenOption;
 import java.util.OptionalLong;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.RaftServerConfigKeys.Log.CorruptionPolicy;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.apache.ratis.server.raftlog.segmented.SegmentedRaftLogFormat;
 import org.apache.ratis.server.storage.RaftStorage;
@@ -49,6 +51,30 @@ public final class TornLogEntries {
     public static void remove(RaftServer server, RaftStorage storage) throws IOException {
         remove(storage, limit(server), messages(server));
         segments(server, storage).close();
+    }
+
+    /**
+     * Fails if Ratis would drop a damaged entry and all later ones, as it does with {@code WARN_AND_RETURN}, and no other
+     * voter has them. Later files would be lost, and deleted ones would return. With other voters, {@code LogWitness}
+     * notices the shorter log, and the leader repairs it. Call this after {@link #remove}.
+     */
+    static void requireNoSilentLoss(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
+        if (storage.getLogCorruptionPolicy() == CorruptionPolicy.EXCEPTION
+                || server.getDivision(group).getRaftConf().getCurrentPeers().stream()
+                        .anyMatch(voter -> !voter.getId().equals(server.getId()))) {
+            return;
+        }
+        for (LogSegmentPath segment : LogSegmentPath.getLogSegmentPaths(storage)) {
+            OptionalLong unreadable = firstUnreadable(segment, limit(server));
+            if (unreadable.isPresent()) {
+                throw new IOException(
+                        "The log segment " + segment.getPath() + " is damaged after byte " + unreadable.getAsLong()
+                                + ". " + storage.getLogCorruptionPolicy()
+                                + " does not apply to the files, because no other voter has their"
+                                + " later changes. Restore a backup. To give these changes up instead, copy the storage root to a safe"
+                                + " place, truncate the segment to that length, and move later segments away");
+            }
+        }
     }
 
     /** The segment files of the group's log. */

@@ -9,7 +9,9 @@ import io.filereplication.status.MemberTransport;
 import io.filereplication.status.Stall;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Timeouts;
+import io.filereplication.workaround.CommitNoticeFix;
 import io.filereplication.workaround.PendingTransferFix;
+import io.filereplication.workaround.QuorumLimitsFix;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -30,6 +32,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -67,6 +70,10 @@ final class GroupLeadership implements Succession.Raft {
                 this::connect,
                 () -> !isStopping && raft.health.isFit() && raft.termReport() != null);
         succession = new Succession(reachability, this, context.newLog());
+        if (!RaftServerConfigKeys.Log.logMetadataEnabled(context.node().properties)) {
+            manifest.watchSessions(
+                    new CommitNoticeFix(context::running, context.newScheduler("commits", 1))::onApplied);
+        }
     }
 
     private boolean isOfApplication() {
@@ -141,6 +148,9 @@ final class GroupLeadership implements Succession.Raft {
         RaftServer.Division division = context.running();
         if (division != null) {
             watchConnections(division);
+            if (!isOfApplication() && raft.isGuest()) {
+                QuorumLimitsFix.apply(division);
+            }
             if (isLeader()) {
                 PendingTransferFix.apply(division);
             }

@@ -153,6 +153,11 @@ final class GroupRaft {
                 cause);
     }
 
+    /** Returns true in an application's own server, whose settings were chosen for other groups. */
+    boolean isGuest() {
+        return enrollment == null;
+    }
+
     /** Starts the checks of this node's standing, and adds a group beside the application's to the server. Call this once. */
     void start() {
         participation.start();

@@ -23,6 +23,7 @@ import org.apache.ratis.server.raftlog.RaftLogIndex;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.util.AwaitToRun;
 import org.apache.ratis.util.LifeCycle;
+import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -111,6 +112,21 @@ public final class PrivateAccess {
             "end the process then",
             field("RaftServerProxy", "lifeCycle", LifeCycle.class));
 
+    static final PrivateAccess COMMIT_NOTICE = new PrivateAccess(
+            "without log metadata, followers learn of each change only with the next heartbeat",
+            "leave raft.server.log.log-metadata.enabled out",
+            field("RaftServerImpl", "role", Object.class),
+            method("RoleInfo", "getLeaderState", Optional.class),
+            method("LeaderStateImpl", "getLogAppenders", Stream.class));
+
+    static final PrivateAccess QUORUM_LIMITS = new PrivateAccess(
+            "a long step-down wait or a limit of a follower's gap can stop the files although a quorum runs",
+            "leave these settings out",
+            field("RaftServerImpl", "leaderStepDownWaitTime", TimeDuration.class),
+            field("RaftServerImpl", "role", Object.class),
+            method("RoleInfo", "getLeaderState", Optional.class),
+            field("LeaderStateImpl", "followerMaxGapThreshold", long.class));
+
     private static final List<PrivateAccess> ALL = List.of(
             LISTENER_STAGING,
             LISTENER_ROLE,
@@ -119,6 +135,8 @@ public final class PrivateAccess {
             SNAPSHOT_REPLY,
             PURGE_GAP,
             NETTY_SNAPSHOT,
+            COMMIT_NOTICE,
+            QUORUM_LIMITS,
             CLIENT_CHANNEL,
             ACCEPT_LOG,
             PENDING_WRITES,

@@ -18,7 +18,8 @@ public final class RaftInterceptors implements GrpcServices.Customizer {
     private final List<ServerInterceptor> interceptors;
 
     /**
-     * @param next the application's own customizer, which is called as before; may be null
+     * @param next the application's own customizer, or null. Its interceptors see each request first, because they
+     *     may control the access
      * @param interceptors the last one is nearest to the network: it sees requests first and replies last
      */
     public RaftInterceptors(GrpcServices.@Nullable Customizer next, List<ServerInterceptor> interceptors) {
@@ -28,9 +29,12 @@ public final class RaftInterceptors implements GrpcServices.Customizer {
 
     @Override
     public NettyServerBuilder customize(NettyServerBuilder builder, EnumSet<GrpcServices.Type> types) {
+        interceptors.forEach(builder::intercept);
         NettyServerBuilder customized = next.customize(builder, types);
+        if (customized != builder) {
+            interceptors.forEach(customized::intercept);
+        }
         for (ServerInterceptor interceptor : interceptors) {
-            customized.intercept(interceptor);
             if (interceptor instanceof ServerTransportFilter connections) {
                 customized.addTransportFilter(connections);
             }

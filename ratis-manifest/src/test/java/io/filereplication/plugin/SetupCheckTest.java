@@ -31,6 +31,7 @@ import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcFactory;
 import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
@@ -49,6 +50,11 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -323,11 +329,7 @@ class SetupCheckTest {
         self = at(self, "");
         start(server -> server.setGroup(RaftGroup.valueOf(GROUP, isMember ? List.of(self, other) : List.of())));
 
-        String reported = await().atMost(Duration.ofMinutes(1))
-                .ignoreExceptions()
-                .until(() -> AddressBook.in(parameters).resolve(self).get(), any -> true);
-
-        assertThat(reported).isEqualTo(address);
+        assertThat(requestAddress()).isEqualTo(address);
     }
 
     @Test
@@ -506,6 +508,42 @@ class SetupCheckTest {
                 ClientId.randomId(), self.getId(), CallId.getAndIncrement(), added, false));
 
         await().atMost(Duration.ofMinutes(1)).until(() -> logged().contains("have the same data stream address"));
+    }
+
+    /** An application's access control must see each request before the plugin does, and so each reply after it. */
+    @Test
+    void theApplicationsInterceptorIsNearerToTheNetworkThanThePlugins() throws Exception {
+        CompletableFuture<String> seen = new CompletableFuture<>();
+        ServerInterceptor own = new ServerInterceptor() {
+            @Override
+            public <Q, R> ServerCall.Listener<Q> interceptCall(
+                    ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+                ServerCall<Q, R> watched = new SimpleForwardingServerCall<>(call) {
+                    @Override
+                    public void sendMessage(R reply) {
+                        if (reply instanceof GroupInfoReplyProto info) {
+                            seen.complete(info.getRole().getSelf().getDataStreamAddress());
+                        }
+                        super.sendMessage(reply);
+                    }
+                };
+                return next.startCall(watched, headers);
+            }
+        };
+        pluginChange = unchanged ->
+                GrpcConfigKeys.Server.setServicesCustomizer(parameters, (builder, types) -> builder.intercept(own));
+        self = at(self, "");
+        start();
+
+        String addedByPlugin = requestAddress();
+
+        assertThat(seen).isCompletedWithValue(addedByPlugin);
+    }
+
+    private String requestAddress() {
+        return await().atMost(Duration.ofMinutes(1))
+                .ignoreExceptions()
+                .until(() -> AddressBook.in(parameters).resolve(self).get(), any -> true);
     }
 
     /** An application's own RPC type. */
