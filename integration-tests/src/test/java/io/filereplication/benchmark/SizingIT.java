@@ -14,9 +14,13 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Holds three embedded servers to the direct memory and the open files of the manual's sizing table. */
+/** Checks the manual's sizing table: direct memory, open files, and the heap and the snapshot of a manifest. */
 @Tag("slow")
 class SizingIT {
+    private static final Path MANUAL = Path.of("..", "docs", "operations.md");
+    /** The journal's share of the heap for each file, which a manifest alone lacks. */
+    private static final int JOURNAL_BYTES = 70;
+
     private static final int MIB = 1 << 20;
     private static final int WRITERS = 4;
     private static final int SMALL_FILES = 150;
@@ -50,6 +54,27 @@ class SizingIT {
         }
     }
 
+    @Test
+    void aRegisteredFileNeedsTheStatedHeapAndSnapshotBytes(@TempDir Path directory) throws Exception {
+        int files = 40_000;
+        Path snapshot = directory.resolve("snapshot");
+        try (Workspace workspace = Workspace.create(directory)) {
+            double heapBytes = Double.parseDouble(probe(workspace, "heap", Integer.toString(files)));
+            probe(workspace, "save", Integer.toString(files), snapshot.toString());
+
+            assertThat(heapBytes + JOURNAL_BYTES).isLessThanOrEqualTo(numberBefore(" bytes for each registered file"));
+            assertThat(Files.size(snapshot) / files).isLessThanOrEqualTo(numberBefore(" bytes per file, plus the log"));
+        }
+    }
+
+    private static String probe(Workspace workspace, String... arguments) throws Exception {
+        // Without dead space, a collection leaves only the live objects.
+        List<String> options = List.of(
+                "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0", "-XX:-UseTLAB", "-Xmx200m");
+        return workspace.run(
+                Workspace.java(options, ManifestProbe.class, List.of(arguments)), null, IngestGroup.TIMEOUT);
+    }
+
     private static void assertWithin(long allowedBytes, IngestGroup.Turn turn) {
         System.out.println("Peaks of direct memory: " + turn.directBytes());
         assertThat(turn.directBytes()).allMatch(bytes -> bytes <= allowedBytes);
@@ -58,21 +83,22 @@ class SizingIT {
 
     /** For the default settings, and an application's group with its file group. */
     private static long directBytesOfManual() throws IOException {
-        String manual = Files.readString(Path.of("..", "docs", "operations.md"));
-        return bytes(manual, ", plus")
-                + bytes(manual, " for each of `file.replication.pull.workers`")
+        long mib = numberBefore(" MiB, plus")
+                + numberBefore(" MiB for each of `file.replication.pull.workers`")
                         * FileReplicationConfigKeys.Pull.WORKERS_DEFAULT
-                + bytes(manual, " for each of `file.replication.serve.transfers`")
+                + numberBefore(" MiB for each of `file.replication.serve.transfers`")
                         * FileReplicationConfigKeys.Serve.TRANSFERS_DEFAULT
-                + bytes(manual, " for each Raft group") * 2
-                + bytes(manual, " for each thread") * WRITERS
-                + bytes(manual, " on ext4");
+                + numberBefore(" MiB for each Raft group") * 2L
+                + numberBefore(" MiB on ext4");
+        return mib * MIB + numberBefore(" KiB for each thread") * 1_024L * WRITERS;
     }
 
-    private static long bytes(String manual, String followedBy) {
-        Matcher size = Pattern.compile("\\| direct memory \\|.*? ?(\\d+) (KiB|MiB)" + Pattern.quote(followedBy))
-                .matcher(manual);
-        assertThat(size.find()).as("a size before '%s'", followedBy).isTrue();
-        return Long.parseLong(size.group(1)) * (size.group(2).equals("MiB") ? MIB : 1_024);
+    private static int numberBefore(String words) throws IOException {
+        String manual = Files.readString(MANUAL);
+        Matcher number = Pattern.compile("(\\d+)" + Pattern.quote(words)).matcher(manual);
+        assertThat(number.find(manual.indexOf("## Sizing")))
+                .as("a number before '%s'", words)
+                .isTrue();
+        return Integer.parseInt(number.group(1));
     }
 }
