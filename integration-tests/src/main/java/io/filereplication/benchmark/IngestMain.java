@@ -29,9 +29,7 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
-import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
@@ -108,7 +106,6 @@ final class IngestMain {
         GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
         GrpcConfigKeys.Server.setPort(
                 properties, NetUtils.createSocketAddr(self.getAddress()).getPort());
-        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
         NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
         NettyConfigKeys.DataStream.setPort(
                 properties,

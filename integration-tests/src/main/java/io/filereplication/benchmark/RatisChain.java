@@ -15,10 +15,12 @@ import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.client.api.DataStreamOutput;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.io.StandardWriteOption;
 import org.apache.ratis.protocol.DataStreamReply;
 import org.apache.ratis.protocol.RaftClientReply;
@@ -49,6 +51,7 @@ final class RatisChain implements IngestMain.Server {
     RatisChain(Path files, RaftPeer self, RaftGroupId id, List<RaftPeer> peers, RaftProperties properties)
             throws IOException {
         this.files = Files.createDirectories(files);
+        RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
         // The last packet waits for the fsyncs of a large file on all servers.
         RaftClientConfigKeys.DataStream.setRequestTimeout(properties, TimeDuration.ONE_MINUTE);
         RaftGroup group = RaftGroup.valueOf(id, peers);

@@ -98,6 +98,9 @@ final class OwnedServer {
             // A global timer keeps the server in the heap for this period after each closed connection.
             // Only an application that writes to the data stream needs the default of ten minutes.
             own.setIfUnset(NettyConfigKeys.DataStream.Server.CHANNEL_INACTIVE_GRACE_PERIOD_KEY, "1s");
+            // Each event loop keeps 4 MiB of direct memory, and Ratis would start four for each processor.
+            own.setIfUnset(NettyConfigKeys.DataStream.Server.WORKER_GROUP_SIZE_KEY, "4");
+            own.setIfUnset(NettyConfigKeys.DataStream.Client.WORKER_GROUP_SIZE_KEY, "4");
         }
         own.setIfUnset(RaftServerConfigKeys.Log.APPEND_ENTRIES_COMPOSE_ENABLED_KEY, "false");
         return own;
