@@ -184,7 +184,7 @@
                     <LC_ALL>C.UTF-8</LC_ALL>
                   </environmentVariables>
                   <inheritIo>true</inheritIo>
-                  <commandlineArgs>-classpath %classpath io.filereplication.demo.${demo.class} ${demo.args}</commandlineArgs>
+                  <commandlineArgs>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -classpath %classpath io.filereplication.demo.${demo.class} ${demo.args}</commandlineArgs>
                 </configuration>
               </execution>
             </executions>

@@ -64,7 +64,7 @@ public final class Demo {
     public static void main(String[] arguments) throws IOException, InterruptedException {
         // gRPC would print its notices between the steps.
         Logger.getLogger("").setLevel(Level.WARNING);
-        int compactions = 6;
+        int compactions = 5;
         int kills = 2;
         for (int i = 0; i + 1 < arguments.length; i += 2) {
             int value = Integer.parseInt(arguments[i + 1]);
