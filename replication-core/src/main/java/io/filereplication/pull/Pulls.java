@@ -614,6 +614,11 @@ final class Pulls {
             end(pull, "published");
         }
         onArrived(entry);
+        // A doubt that arose during the switch was taken for a repetition of the pull that has just ended.
+        PublishedFile file = files.published(entry.path());
+        if (file != null && file.isDoubted() && file.entry().hasContentOf(entry)) {
+            offer(entry, Occasion.DOUBT);
+        }
     }
 
     /** No change has these paths any more. Their kept files go on alone, and versions that only the change needed are given up. */

@@ -288,6 +288,16 @@ final class Contents {
         doubted.forEach(this::verifySoon);
     }
 
+    /** Makes the doubt durable with which a switch has published the file, and requests a pull. Requires the lock. */
+    void publishedInDoubt(PublishedFile file) {
+        try {
+            doubt(file);
+        } catch (StorageException e) {
+            parts.log().failure(LOG, "cannot record that {} may be corrupt", file.path(), e);
+        }
+        verifySoon(file.entry());
+    }
+
     /** Requests a pull for a doubtful published file, if its content is still registered. */
     private void verifySoon(FileEntry published) {
         FileEntry registered = parts.manifest().get(published.path());

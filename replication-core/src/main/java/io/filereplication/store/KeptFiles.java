@@ -542,22 +542,24 @@ final class KeptFiles {
      *
      * @param replaces true if the path has a file
      * @param evenInDoubt true if it is too late to leave the file out of its switch
+     * @return false if the file was in doubt
      */
-    void publish(PublishedFile file, boolean replaces, @Nullable Spare spare, boolean evenInDoubt)
+    boolean publish(PublishedFile file, boolean replaces, @Nullable Spare spare, boolean evenInDoubt)
             throws StorageException {
         String name = Names.of(file.entry());
         String from = Names.inKept(name);
-        locked(name, known -> {
+        return locked(name, known -> {
             if (known != null && !known.isFile(file.stamp())) {
                 // A missing file is dropped without the lock of the switch. Its successor may be another path's file.
                 throw new StorageException("The kept bytes of " + file.path() + " were replaced during the switch");
             }
-            if (known != null && !known.isReadable() && !evenInDoubt) {
+            boolean isTrusted = known == null || known.isReadable();
+            if (!isTrusted && !evenInDoubt) {
                 throw new StorageException("The kept bytes of " + file.path() + " may be corrupt");
             }
             try {
                 if (spare == null && isClaimed(known) && linkOut(name, file, replaces)) {
-                    return true;
+                    return isTrusted;
                 }
                 rename(from, file.path().value(), file.stamp());
             } catch (StorageException e) {
@@ -568,7 +570,7 @@ final class KeptFiles {
             }
             FileStamp left = spare != null && moveSpare(spare, from) ? spare.stamp() : null;
             updateSilently(name, now -> now.publishedByRename(left));
-            return true;
+            return isTrusted;
         });
     }
 

@@ -291,6 +291,7 @@ final class Publisher {
             taken.forEach(path -> noteRemoval(path, e));
             throw e;
         }
+        names.doubted().forEach(contents::publishedInDoubt);
         Switched effect = names.effect(removed);
         parts.announce(effect);
         taken.forEach(path -> noteRemoval(path, names.refusal(path)));

@@ -40,7 +40,7 @@ import org.slf4j.LoggerFactory;
  * why each other fsync is needed.
  *
  * <p>The fsyncs take time, so a change of several paths checks its kept files again after step 2, and revokes the record if one is gone or in
- * doubt. From step 3 on, such a change is completed: a hash that finds damage waits for the switch, and then has the published file repaired.
+ * doubt. From step 3 on, such a change is completed: a hash that finds damage waits for the switch, and the file is published in doubt and repaired.
  *
  * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to
  * {@code kept/} in step 3, so its path is empty until step 4. Copying the old file would fail on a full disk, and for a file that cannot be
@@ -108,6 +108,8 @@ final class Switch {
         private final KeptFiles.@Nullable Spare spare;
         /** True if the path already has the file, because it was registered in place. */
         private boolean isThere;
+        /** True if the file got its path in doubt, because it was too late to stop its change. */
+        private boolean isDoubted;
 
         private @Nullable PublishedFile replaced;
         private @Nullable StorageException failure;
@@ -371,9 +373,21 @@ final class Switch {
                 lost.add(file);
             }
         }
-        journal.apply(record);
+        // Readers take no lock, so a file in doubt must not be trusted even for a moment.
+        List<PublishedFile> published = given.stream()
+                .map(file -> file.isDoubted ? file.file.doubted() : file.file)
+                .toList();
+        journal.apply(JournalRecord.ofSwitch(nowMillis, appliedIndex, published, record.taken()));
         doubtFailures();
         return lost;
+    }
+
+    /** The files that {@link #run} has published in doubt. The journal has that doubt only in memory. */
+    List<PublishedFile> doubted() {
+        return given.stream()
+                .filter(file -> file.isDoubted)
+                .map(file -> file.file)
+                .toList();
     }
 
     private void revokeUnlessAllKept() throws StorageException {
@@ -564,7 +578,8 @@ final class Switch {
                 if (file.isThere) {
                     kept.published(Names.of(file.file.entry()));
                 } else {
-                    kept.publish(file.file, before != null && before.moveTo == null, file.spare, isIndivisible);
+                    file.isDoubted = !kept.publish(
+                            file.file, before != null && before.moveTo == null, file.spare, isIndivisible);
                 }
             } catch (StorageException e) {
                 file.failure = e;

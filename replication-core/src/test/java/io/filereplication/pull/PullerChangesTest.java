@@ -3,15 +3,19 @@ package io.filereplication.pull;
 import static io.filereplication.pull.OneNode.A;
 import static io.filereplication.pull.OneNode.content;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
+import io.filereplication.disk.Names;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -79,6 +83,28 @@ class PullerChangesTest {
                 node.advance(Duration.ofSeconds(2));
             }
         });
+    }
+
+    @Test
+    void aFileThatIsDoubtedDuringItsSwitchIsRepairedWithoutAScan() throws Exception {
+        change("old", List.of(LATEST));
+        List<FileEntry> entries = change(node, "rows", List.of(MERGED, INDEX), LATEST);
+        FileEntry damaged = entries.get(1);
+        FutureTask<Boolean> complaint = new FutureTask<>(() -> {
+            node.files.files().doubt(damaged.path(), damaged.sha256());
+            return true;
+        });
+        node.before("delete latest", () -> {
+            node.files.disk.rot(Names.inKept(Names.of(damaged)), 0);
+            Thread peer = new Thread(complaint);
+            peer.start();
+            await().atMost(1, TimeUnit.MINUTES).until(() -> peer.getState() == Thread.State.WAITING);
+        });
+        node.advance(Duration.ofSeconds(5));
+        complaint.get(1, TimeUnit.MINUTES);
+
+        entries.forEach(node::assertHere);
+        node.assertNotHere(LATEST);
     }
 
     @Test

@@ -13,6 +13,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
@@ -97,6 +98,23 @@ final class LossDuringSwitchTest {
         assertThat(store.open(B.path(), B.sha256(), B.sizeBytes())).isNotInstanceOf(LocalFiles.Opening.Opened.class);
         assertThat(fixture.toVerify).contains(B);
         assertChangeCompletes();
+    }
+
+    @Test
+    void aFileThatGetsItsPathInDoubtIsNeverTrusted() throws Exception {
+        List<PublishedFile> states = new ArrayList<>();
+        store.watchPublished(path -> {
+            if (path.equals(B.path())) {
+                states.add(store.published(path));
+            }
+        });
+        after(FIRST_RENAME, this::findDamage);
+        change();
+        assertThat(isIntact.get(1, TimeUnit.MINUTES)).isFalse();
+        assertThat(states).isNotEmpty().allMatch(PublishedFile::isDoubted);
+
+        store = fixture.start(disk.losePower());
+        assertThat(store.open(B.path(), B.sha256(), B.sizeBytes())).isNotInstanceOf(LocalFiles.Opening.Opened.class);
     }
 
     @Test
