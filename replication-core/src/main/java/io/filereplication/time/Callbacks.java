@@ -144,6 +144,26 @@ public final class Callbacks {
             var unused = stalled.thenAccept(completion -> completion.ifPresent(own::execute));
         }
 
+        // The application can end this future itself. Its waiters then must not wait for its callbacks.
+
+        @Override
+        public boolean complete(T value) {
+            stalled.complete(Optional.empty());
+            return super.complete(value);
+        }
+
+        @Override
+        public boolean completeExceptionally(Throwable failure) {
+            stalled.complete(Optional.empty());
+            return super.completeExceptionally(failure);
+        }
+
+        @Override
+        public boolean cancel(boolean mayInterrupt) {
+            stalled.complete(Optional.empty());
+            return super.cancel(mayInterrupt);
+        }
+
         @Override
         public T join() {
             if (!isDone()) {
