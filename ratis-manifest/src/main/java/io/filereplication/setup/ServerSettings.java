@@ -116,6 +116,7 @@ public record ServerSettings(
     void fitSnapshotChunks(Findings findings) {
         if (!shipsSnapshots && OwnTransfer.isRatisOn(properties)) {
             SnapshotChunkFix.fitIntoMessage(properties, findings::doubt);
+            SnapshotChunkFix.limitChunksInFlight(properties, findings::doubt);
         }
     }
 

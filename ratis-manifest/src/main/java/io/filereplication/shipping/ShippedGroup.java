@@ -181,27 +181,13 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     CompletableFuture<TermIndex> beginInstallation(TermIndex first) {
         Opened now = opened();
         if (!hasGate) {
-            onUngatedNotification(now, first);
+            ungatedFirst = first.getIndex();
+            missingGate().ifPresent(problem -> log().failure(LOG, "{}", problem));
         }
         SnapshotId begun = first.getIndex() == 0
                 ? null
                 : now.installer().begin(now.notifications().configuration());
         return CompletableFuture.completedFuture(begun == null ? null : TermIndex.valueOf(begun.term(), begun.index()));
-    }
-
-    /** Pauses under the lock of a group that is stuck anyway, because the leader repeats its notification at once. */
-    private void onUngatedNotification(Opened now, TermIndex first) {
-        ungatedFirst = first.getIndex();
-        missingGate().ifPresent(problem -> {
-            now.parts().log().failure(LOG, "{}", problem);
-            try {
-                now.parts()
-                        .scheduler()
-                        .sleep(SnapshotGate.replyPause(now.server().getProperties()));
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-            }
-        });
     }
 
     /** The cause and the way out, while this member needs a snapshot and its server has no gate. Never blocks. */

@@ -7,6 +7,7 @@ import static org.apache.ratis.server.RaftServerConfigKeys.Log.Appender.SNAPSHOT
 
 import java.util.function.Consumer;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
 
 /**
  * Ratis 3.3.0 does not check that a chunk of a snapshot fits into a gRPC message, so its transfer fails for ever once a
@@ -33,6 +34,16 @@ public final class SnapshotChunkFix {
             properties.setLong(SNAPSHOT_CHUNK_SIZE_MAX_KEY, chunkBytes);
             log.accept(SNAPSHOT_CHUNK_SIZE_MAX_KEY + " is set to " + chunkBytes + " bytes, so that a chunk fits into "
                     + MESSAGE_SIZE_MAX_KEY);
+        }
+    }
+
+    /** Replaces the limit 0 for chunks in flight. It means "unlimited", but Ratis multiplies each chunk's timeout by it. */
+    public static void limitChunksInFlight(RaftProperties properties, Consumer<String> log) {
+        String key = GrpcConfigKeys.Server.INSTALL_SNAPSHOT_REQUEST_ELEMENT_LIMIT_KEY;
+        int byDefault = GrpcConfigKeys.Server.INSTALL_SNAPSHOT_REQUEST_ELEMENT_LIMIT_DEFAULT;
+        if (properties.getInt(key, byDefault) == 0) {
+            properties.setInt(key, byDefault);
+            log.accept(key + " is set to " + byDefault + ", because with 0 each chunk of a snapshot times out at once");
         }
     }
 

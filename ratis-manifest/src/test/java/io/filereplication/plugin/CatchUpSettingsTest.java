@@ -125,6 +125,7 @@ class CatchUpSettingsTest {
         createMembers(3, (member, properties) -> {
             properties.set(Log.Appender.BUFFER_BYTE_LIMIT_KEY, "128KB");
             properties.set(GrpcConfigKeys.MESSAGE_SIZE_MAX_KEY, "1152KB");
+            properties.setInt(GrpcConfigKeys.Server.INSTALL_SNAPSHOT_REQUEST_ELEMENT_LIMIT_KEY, 0);
         });
         startServers();
         Member first = members.get(0);
@@ -178,6 +179,11 @@ class CatchUpSettingsTest {
         startServers();
         Member behind = leaveOneBehind();
 
+        // Ratis forgets the members for a moment in each notification, and an election would close the group then.
+        for (String key :
+                List.of("timeout.min", "timeout.max", "first-election.timeout.min", "first-election.timeout.max")) {
+            behind.properties.set("raft.server.rpc." + key, key.endsWith("min") ? "100s" : "101s");
+        }
         behind.startPlugin((properties, parameters) -> setOwnCustomizer(parameters));
         await().atMost(TIMEOUT)
                 .untilAsserted(() -> assertThat(behind.group.members().here().problemDetails())

@@ -123,7 +123,7 @@ class RatisSettingsTest {
             rejected raft.grpc.server.port: if it is also the data port
             harmless raft.grpc.server.async.request.thread.pool.cached: the kind of a pool
             harmless raft.grpc.server.leader.outstanding.appends.max: the depth of a pipeline
-            harmless raft.grpc.server.install_snapshot.request.element-limit: the depth of a pipeline
+            adapted  raft.grpc.server.install_snapshot.request.element-limit: SnapshotChunkFix replaces 0
             harmless raft.grpc.server.install_snapshot.request.timeout: applies to each chunk; the leader tries again
             harmless raft.grpc.server.heartbeat.channel: the number of connections
             harmless raft.grpc.server.stub.pool.size: the number of connections
