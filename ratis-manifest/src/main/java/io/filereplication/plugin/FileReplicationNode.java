@@ -467,6 +467,9 @@ public final class FileReplicationNode implements AutoCloseable {
             NettyConfigKeys.DataStream.setHost(settings, stream.getHostString());
             NettyConfigKeys.DataStream.setPort(settings, stream.getPort());
             FileReplicationConfigKeys.applyRecommended(settings);
+            // A leader of Ratis 3.3.0 spins between two heartbeats to an unreachable member, until that counts as slow.
+            // Idle members then count as slow too, which could mislead an application's state machine.
+            settings.setIfUnset(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
             if (!Epoll.isAvailable()) {
                 // As with noexec on the temporary directory. Ratis would fall back too, but with a stack trace in the
                 // log.

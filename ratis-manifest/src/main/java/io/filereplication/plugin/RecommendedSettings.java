@@ -24,8 +24,6 @@ final class RecommendedSettings {
             settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "1s");
             settings.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "2s");
         }
-        // A leader of Ratis 3.3.0 spins between two heartbeats to an unreachable member, until that counts as slow.
-        settings.setIfUnset(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
         // By default, a leader that has had 30 errors pauses 5 s after each message, also after the first ones that
         // a returning member gets.
         settings.setIfUnset(RaftServerConfigKeys.Log.Appender.RETRY_POLICY_KEY, "1ms,10, 1s,1000000000");

@@ -14,8 +14,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -74,6 +76,19 @@ class FileReplicationConfigKeysTest {
                         .filter(name -> name.endsWith("_KEY"))
                         .forEach(name -> settings.add(new Setting(owner, name.replaceFirst("_KEY$", "")))));
         return settings;
+    }
+
+    @Test
+    void theRecommendedSettingsKeepOwnValuesAndReportNoIdleFollowerAsSlow() {
+        RaftProperties own = new RaftProperties();
+        RaftServerConfigKeys.Log.setPurgeGap(own, 7);
+
+        FileReplicationConfigKeys.applyRecommended(own);
+
+        assertThat(RaftServerConfigKeys.Log.purgeGap(own)).isEqualTo(7);
+        assertThat(RaftServerConfigKeys.Snapshot.autoTriggerEnabled(own)).isTrue();
+        assertThat(RaftServerConfigKeys.Rpc.slownessTimeout(own))
+                .isGreaterThan(RaftServerConfigKeys.Rpc.timeoutMax(own));
     }
 
     @ParameterizedTest

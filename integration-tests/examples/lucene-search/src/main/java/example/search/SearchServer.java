@@ -68,6 +68,8 @@ public final class SearchServer {
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(home.resolve("raft").toFile()));
         FileReplicationConfigKeys.applyRecommended(properties);
+        // Saves processor time while a member is down. Omit this if your state machine acts on notifyFollowerSlowness.
+        properties.set(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
         FileReplicationServer server = FileReplicationServer.newBuilder()
                 .setServerId(id)
                 .setGroup(group)
