@@ -1,8 +1,12 @@
 package example.search;
 
+import static java.util.stream.Collectors.toMap;
+
 import io.filereplication.FileEntry;
+import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
+import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import java.io.Closeable;
 import java.io.IOException;
@@ -10,7 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
+import java.util.Map;
 import org.apache.lucene.index.DirectoryReader;
 import org.apache.lucene.index.IndexReader;
 import org.apache.lucene.index.MultiReader;
@@ -33,7 +37,8 @@ final class Searcher implements Closeable {
 
     private IndexReader reader = new MultiReader();
     private long logIndex = -1;
-    private Optional<FileEntry> marker = Optional.empty();
+    /** The files of the reader's view. */
+    private Map<FilePath, Sha256> opened = Map.of();
 
     Searcher(FileReplication files, Path viewsDirectory) throws IOException, StorageException {
         views = files.follow(Indexer.PREFIX, viewsDirectory);
@@ -60,30 +65,33 @@ final class Searcher implements Closeable {
     }
 
     private synchronized IndexReader retainReader(FollowedViews.Lease lease) throws IOException {
-        if (lease.view().logIndex() > logIndex) {
-            Optional<FileEntry> newMarker = lease.view().files().stream()
-                    .filter(file -> file.path().equals(Indexer.MARKER))
-                    .findAny();
-            // There is no index before the first commit. One that was deleted and created again shares no segment.
-            IndexReader next = newMarker.isEmpty() ? new MultiReader() : open(lease, newMarker.equals(marker));
-            if (next != null) {
-                reader.decRef();
-                reader = next;
-            }
-            marker = newMarker;
-            logIndex = lease.view().logIndex();
+        FileReplication.View view = lease.view();
+        if (view.excluded() > 0) {
+            throw new IOException("This member's filter excludes files of the index: search on another member");
+        }
+        if (view.logIndex() > logIndex) {
+            Map<FilePath, Sha256> digests = view.files().stream().collect(toMap(FileEntry::path, FileEntry::sha256));
+            // There is no index before the first commit.
+            IndexReader next = digests.isEmpty() ? new MultiReader() : open(lease);
+            reader.decRef();
+            reader = next;
+            opened = digests;
+            logIndex = view.logIndex();
         }
         reader.incRef();
         return reader;
     }
 
-    /** Returns null if the view has the same Lucene commit as the reader. */
-    private IndexReader open(FollowedViews.Lease lease, boolean isSameIndex) throws IOException {
+    private IndexReader open(FollowedViews.Lease lease) throws IOException {
+        // After the index was restored or created again, Lucene reuses the names of segments for other documents.
+        boolean isRewritten = lease.view().files().stream()
+                .anyMatch(file ->
+                        opened.containsKey(file.path()) && !file.sha256().equals(opened.get(file.path())));
         try (Directory view = FSDirectory.open(lease.directory().resolve(Indexer.PREFIX))) {
             directory.view = view;
-            return isSameIndex
-                    ? DirectoryReader.openIfChanged((DirectoryReader) reader)
-                    : DirectoryReader.open(directory);
+            IndexReader reopened =
+                    !isRewritten && reader instanceof DirectoryReader old ? DirectoryReader.openIfChanged(old) : null;
+            return reopened != null ? reopened : DirectoryReader.open(directory);
         }
     }
 
