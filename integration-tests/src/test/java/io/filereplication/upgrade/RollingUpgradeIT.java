@@ -1,0 +1,151 @@
+package io.filereplication.upgrade;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import io.filereplication.cluster.Commands;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
+
+/** A short rolling upgrade from the last release in the changelog, which this test builds from the clone's history. */
+@Tag("slow")
+@DisabledOnOs(OS.WINDOWS)
+class RollingUpgradeIT {
+    private static final List<String> NODES = List.of("n1", "n2", "n3");
+    private static final Pattern RELEASE_ROW = Pattern.compile("(?m)^\\| [\\d.]+ \\| `(\\p{XDigit}+)` \\|$");
+    private static final int BUILD_MINUTES = 20;
+    private static final int CHUNK_BYTES = 1 << 20;
+
+    @TempDir
+    Path home;
+
+    private final Map<String, Path> sources = new TreeMap<>();
+    private final List<String> deleted = new ArrayList<>();
+    private Commands commands;
+
+    @Test
+    void theNodesOfTheLastReleaseAreUpgradedInTurnAndOneGoesBack() throws Exception {
+        Path released = build(lastRelease());
+        try (Commands running = new Commands(home)) {
+            commands = running;
+            Path present = commands.use(released);
+            for (String node : NODES) {
+                start(node);
+            }
+            commands.awaitWell("n1");
+            putOnEach("released");
+
+            commands.use(present);
+            for (String node : NODES) {
+                restart(node, "upgraded-" + node);
+            }
+            commands.use(released);
+            restart("n1", "back");
+
+            for (String node : NODES) {
+                assertHasExactlyTheFiles(node);
+            }
+        }
+    }
+
+    private static String lastRelease() throws IOException {
+        Matcher row = RELEASE_ROW.matcher(Files.readString(Path.of("../CHANGELOG.md")));
+        assertThat(row.find()).as("CHANGELOG.md has a table of releases").isTrue();
+        return row.group(1);
+    }
+
+    private Path build(String commit) throws Exception {
+        assumeTrue(succeeds("command -v git && command -v mvn"), "git or mvn is not on the PATH");
+        assumeTrue(succeeds("git -C .. cat-file -e " + commit + ":pom.xml"), "the clone lacks the commit " + commit);
+        Path jar = Path.of("target", "released-" + commit + ".jar");
+        boolean isBuilt = succeeds("bash ../ratis-manifest/src/test/released/build.sh " + commit + " " + jar);
+        assertThat(isBuilt)
+                .as("the build of %s: %s", commit, Files.readString(shellOutput()))
+                .isTrue();
+        return jar.toAbsolutePath();
+    }
+
+    private boolean succeeds(String command) throws Exception {
+        Process shell = new ProcessBuilder("/bin/sh", "-c", command)
+                .redirectErrorStream(true)
+                .redirectOutput(shellOutput().toFile())
+                .start();
+        if (!shell.waitFor(BUILD_MINUTES, TimeUnit.MINUTES)) {
+            shell.descendants().forEach(ProcessHandle::destroy);
+            shell.destroy();
+            throw new AssertionError(command + " has not ended: " + Files.readString(shellOutput()));
+        }
+        return shell.exitValue() == 0;
+    }
+
+    private Path shellOutput() {
+        return home.resolve("shell.out");
+    }
+
+    /** Frequent snapshots make each build start from a snapshot of the other. */
+    private void start(String node) throws IOException {
+        commands.startAmong(NODES, node, "-D", "raft.server.snapshot.auto.trigger.threshold=5");
+    }
+
+    /** Restarts a node with the jar in use. Meanwhile each other node puts a file, and deletes an older one. */
+    private void restart(String node, String directory) throws Exception {
+        commands.stop(node);
+        for (String other : NODES) {
+            if (!other.equals(node)) {
+                String older = sources.keySet().stream()
+                        .filter(path -> path.endsWith(other))
+                        .findFirst()
+                        .orElseThrow();
+                put(other, directory + "/missed-from-" + other, 2);
+                commands.on(other, "rm", older).succeeds();
+                sources.remove(older);
+                deleted.add(older);
+            }
+        }
+        start(node);
+        commands.awaitWell(node);
+        assertHasExactlyTheFiles(node);
+        putOnEach(directory);
+    }
+
+    private void putOnEach(String directory) throws Exception {
+        for (String node : NODES) {
+            put(node, directory + "/from-" + node, NODES.size());
+        }
+    }
+
+    private void put(String node, String path, int copies) throws Exception {
+        Path source = commands.file(path.replace('/', '-'), path.repeat(CHUNK_BYTES / path.length() + 1));
+        commands.on(node, "put", source.toString(), path, "--copies", Integer.toString(copies))
+                .succeeds();
+        sources.put(path, source);
+    }
+
+    private void assertHasExactlyTheFiles(String node) throws Exception {
+        commands.on(node, "catch-up").succeeds();
+        assertThat(commands.on(node, "ls", "--json").succeeds().json())
+                .extracting(file -> file.get("path").getStringValue())
+                .containsExactlyInAnyOrderElementsOf(sources.keySet());
+        for (Map.Entry<String, Path> file : sources.entrySet()) {
+            assertThat(Files.mismatch(commands.published(node, file.getKey()), file.getValue()))
+                    .as("the first wrong byte of %s on %s", file.getKey(), node)
+                    .isEqualTo(-1);
+        }
+        commands.await(
+                node + " has removed " + deleted,
+                () -> deleted.stream().allMatch(path -> Files.notExists(commands.published(node, path))));
+    }
+}
