@@ -102,11 +102,16 @@ class HostsIT {
         assertEverythingWorks("a restart of all");
 
         if (profile.has(Habit.ERASES_STORAGE)) {
-            Host erased = fileFollower();
+            // Both leaders stay, so they remember the entries that this member loses.
+            List<Member> leaders = List.of(cluster.leader(), fileLeader());
+            Host erased = hosts.stream()
+                    .filter(host -> !leaders.contains(host))
+                    .findFirst()
+                    .orElseThrow();
             erased.stop();
             TestCluster.wipe(erased.raftDirectory());
             restart(erased);
-            assertFilesWork("a member has erased its storage");
+            assertEverythingWorks("a member has erased its storage");
         }
     }
 

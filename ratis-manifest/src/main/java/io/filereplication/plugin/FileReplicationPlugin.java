@@ -595,7 +595,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         serving,
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
-                                interceptors(opened, addresses, shipping, onDemand, mismatch)));
+                                interceptors(shared.properties, opened, addresses, shipping, onDemand, mismatch)));
                 ServerInspection setup = new ServerInspection(
                         shared, hooks, earlier, shipsSnapshots, opened, id -> onDemand.state(id) != null);
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
@@ -611,6 +611,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         private static List<ServerInterceptor> interceptors(
+                RaftProperties properties,
                 GroupTable groups,
                 AddressBook addresses,
                 SnapshotShipping shipping,
@@ -618,7 +619,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
             interceptors.add(new AppendEntriesFix(groups.server::get));
-            interceptors.add(new StaleMatchIndexFix(group -> {
+            interceptors.add(new StaleMatchIndexFix(properties, group -> groups.participation(group) != null, group -> {
                 Participation participation = groups.participation(group);
                 return participation != null && participation.standing().is(Standing.Kind.RECOVERING);
             }));

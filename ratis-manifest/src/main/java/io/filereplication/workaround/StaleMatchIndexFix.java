@@ -1,11 +1,14 @@
 package io.filereplication.workaround;
 
 import java.util.function.Predicate;
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
@@ -22,15 +25,23 @@ import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
  * does not count for a read index either. The next append finds the end of the log. A node causes one when it opens its writer session.
  *
  * <p>Other followers keep the original reply, because it tells the leader of an idle group that an append was lost.
+ * So do the groups without files of a program that has its own RPC type. Its log appender may recover from exactly this
+ * reply, as ArcadeDB's does, and no writer session would cause an append there.
  */
 public final class StaleMatchIndexFix implements ServerInterceptor {
+    private final boolean hasRatisAppender;
+    private final Predicate<RaftGroupId> hasFiles;
     private final Predicate<RaftGroupId> hasLostEntries;
 
     /**
+     * @param hasFiles true for a group whose log has a manifest. Must not block
      * @param hasLostEntries true while this node knows that its log of the group is shorter than it was. Must not block. The fix also notices a
      *     loss by itself if the leader remembers a commit index of this node that the log does not reach
      */
-    public StaleMatchIndexFix(Predicate<RaftGroupId> hasLostEntries) {
+    public StaleMatchIndexFix(
+            RaftProperties properties, Predicate<RaftGroupId> hasFiles, Predicate<RaftGroupId> hasLostEntries) {
+        this.hasRatisAppender = RaftConfigKeys.Rpc.type(properties, message -> {}) instanceof SupportedRpcType;
+        this.hasFiles = hasFiles;
         this.hasLostEntries = hasLostEntries;
     }
 
@@ -81,11 +92,13 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
         }
 
         private boolean resetsNextIndex(AppendEntriesReplyProto reply) {
-            return reply.getIsHearbeat()
-                    && reply.getResult() == AppendResult.INCONSISTENCY
-                    && (rememberedCommit >= reply.getNextIndex()
-                            || hasLostEntries.test(RaftGroupId.valueOf(
-                                    reply.getServerReply().getRaftGroupId().getId())));
+            if (!reply.getIsHearbeat() || reply.getResult() != AppendResult.INCONSISTENCY) {
+                return false;
+            }
+            RaftGroupId group =
+                    RaftGroupId.valueOf(reply.getServerReply().getRaftGroupId().getId());
+            return (hasRatisAppender || hasFiles.test(group))
+                    && (rememberedCommit >= reply.getNextIndex() || hasLostEntries.test(group));
         }
     }
 }

@@ -2,6 +2,9 @@ package io.filereplication.workaround;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import org.apache.ratis.RaftConfigKeys;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
@@ -12,6 +15,9 @@ import org.apache.ratis.proto.RaftProtos.RaftRpcReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.rpc.RpcFactory;
+import org.apache.ratis.rpc.RpcType;
+import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
@@ -31,6 +37,30 @@ class StaleMatchIndexFixTest {
             .build();
     private static final AppendEntriesReplyProto HARMLESS =
             INCONSISTENT.toBuilder().setResult(AppendResult.SUCCESS).build();
+
+    private final RaftProperties properties = new RaftProperties();
+    private boolean hasFiles;
+
+    public static final class OwnRpc implements RpcType {
+        @Override
+        public String name() {
+            return "GRPC";
+        }
+
+        @Override
+        public RpcFactory newFactory(Parameters parameters) {
+            return SupportedRpcType.GRPC.newFactory(parameters);
+        }
+    }
+
+    @Test
+    void aProgramsOwnAppenderGetsTheOriginalReplyUnlessTheGroupHasFiles() {
+        properties.set(RaftConfigKeys.Rpc.TYPE_KEY, OwnRpc.class.getName());
+        assertThat(sent(INCONSISTENT, false, 10)).isEqualTo(INCONSISTENT);
+
+        hasFiles = true;
+        assertThat(sent(INCONSISTENT, false, 10)).isEqualTo(HARMLESS);
+    }
 
     @Test
     void aNodeThatKnowsOfItsLossDoesNotResetTheNextIndex() {
@@ -58,10 +88,9 @@ class StaleMatchIndexFixTest {
     }
 
     /** Returns the reply that the leader gets if Ratis sends {@code reply}. */
-    private static AppendEntriesReplyProto sent(
-            AppendEntriesReplyProto reply, boolean knowsLoss, long rememberedCommit) {
+    private AppendEntriesReplyProto sent(AppendEntriesReplyProto reply, boolean knowsLoss, long rememberedCommit) {
         var call = new RecordedCall<>(RaftServerProtocolServiceGrpc.getAppendEntriesMethod());
-        new StaleMatchIndexFix(group -> knowsLoss && group.equals(GROUP))
+        new StaleMatchIndexFix(properties, group -> hasFiles, group -> knowsLoss && group.equals(GROUP))
                 .interceptCall(call, new Metadata(), (started, headers) -> replying(started, reply))
                 .onMessage(AppendEntriesRequestProto.newBuilder()
                         .setServerRequest(RaftRpcRequestProto.newBuilder().setReplyId(ByteString.copyFromUtf8("n1")))
