@@ -34,6 +34,7 @@ import io.filereplication.workaround.InstalledSnapshotFix;
 import io.filereplication.workaround.LeavingLeaderFix;
 import io.filereplication.workaround.NativeTlsFallback;
 import io.filereplication.workaround.RaftInterceptors;
+import io.filereplication.workaround.SnapshotConfigurationFix;
 import io.filereplication.workaround.StaleMatchIndexFix;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -618,6 +619,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 OnDemandShipping onDemand,
                 InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
+            // Nearest to Ratis, because other interceptors read the configuration that this one removes.
+            interceptors.add(new SnapshotConfigurationFix(
+                    group -> groups.find(group) == null ? null : groups.server.division(group)));
             interceptors.add(new AppendEntriesFix(groups.server::get));
             interceptors.add(new StaleMatchIndexFix(properties, group -> groups.participation(group) != null, group -> {
                 Participation participation = groups.participation(group);
