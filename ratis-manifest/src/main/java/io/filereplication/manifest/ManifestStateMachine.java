@@ -512,7 +512,12 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     /** Returns true if a client waits for an entry after {@code applied}. Entries that Ratis itself commits after each client entry do not count. */
     private boolean hasWaitingEntry(long applied) throws IOException {
-        RaftLog log = getServer().join().getDivision(getGroupId()).getRaftLog();
+        RaftLog log;
+        try {
+            log = getServer().join().getDivision(getGroupId()).getRaftLog();
+        } catch (GroupMismatchException removed) {
+            return false;
+        }
         for (long index = applied + 1; index <= log.getLastCommittedIndex(); index++) {
             LogEntryProto entry = log.get(index);
             if (entry != null && entry.hasStateMachineLogEntry()) {

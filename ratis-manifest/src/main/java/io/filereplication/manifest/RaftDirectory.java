@@ -121,6 +121,11 @@ public final class RaftDirectory {
         return examine(directory, RaftServerConfigKeys.Log.Appender.bufferByteLimit(ofServer));
     }
 
+    /** The place of a file group's directory from an unwanted removal until the next start. */
+    public static Path removed(Path directory) {
+        return directory.resolveSibling(directory.getFileName() + ".removed");
+    }
+
     /** The state machine's directory, and those in which an interrupted installation leaves snapshots. */
     public static List<Path> snapshotPlaces(Path directory) throws IOException {
         List<Path> places = list(directory, "{sm,sm.tmp*}");

@@ -285,7 +285,7 @@ final class GroupBeside {
         RaftServer.Division own = context.server().division(ofApplication);
         // One thread of Ratis starts all groups, and the application's start may read the status of the files.
         boolean hasStarted = own != null && own.getInfo().getCurrentRole() != null;
-        if (context.division() == null && wasServed.getAsBoolean()) {
+        if (context.server().hasStandIn(id) || (context.division() == null && wasServed.getAsBoolean())) {
             return Optional.of("The server is removing the file group");
         } else if (context.division() == null && hasStarted && hasMembers(id)) {
             // The application's group was added again. The files may need this server even if that group does not.

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.setup.RaftDirectories;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -31,7 +32,6 @@ import org.slf4j.LoggerFactory;
  */
 final class GroupRemoval {
     private static final Logger LOG = LoggerFactory.getLogger(GroupRemoval.class);
-    private static final String ASIDE = ".removed";
 
     private final RaftGroupId ofApplication;
     private final RaftGroupId id;
@@ -50,7 +50,7 @@ final class GroupRemoval {
     static void bringBack(RaftGroupId id, RaftProperties properties) throws IOException {
         List<Path> directories = RaftDirectories.of(properties, id);
         for (Path directory : directories) {
-            Path aside = aside(directory);
+            Path aside = RaftDirectory.removed(directory);
             if (!Files.isDirectory(aside)) {
                 continue;
             }
@@ -64,10 +64,6 @@ final class GroupRemoval {
                 LOG.info("File group {} had been removed from this server, and is back in {}", id, directory);
             }
         }
-    }
-
-    private static Path aside(Path directory) {
-        return directory.resolveSibling(directory.getFileName() + ASIDE);
     }
 
     /** Present after an unwanted removal. */
@@ -114,7 +110,7 @@ final class GroupRemoval {
         for (Path directory : directories(id)) {
             try {
                 if (Files.exists(directory)) {
-                    DurableFiles.LOCAL.move(directory, aside(directory));
+                    DurableFiles.LOCAL.move(directory, RaftDirectory.removed(directory));
                 }
             } catch (IOException e) {
                 throw new UncheckedIOException(

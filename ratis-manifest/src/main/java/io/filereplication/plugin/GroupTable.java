@@ -269,12 +269,14 @@ final class GroupTable {
         if (found == null) {
             throw new IllegalArgumentException("No files are replicated in group " + id + ": add it to the plugin");
         }
+        server.onStandInCreated(id);
         return LeftOverGroup.stateMachine(
                 found.purgedIndex(),
                 found.foreign()
                         .map(evidence ->
                                 evidence + ". To serve it, return its state machine in plugin.registry(id -> yours)")
-                        .orElse("It was not added to the plugin. To serve it, add it before the server is built"));
+                        .orElse("It was not added to the plugin. To serve it, add it before the server is built"),
+                () -> server.onStandInRemoved(id));
     }
 
     /** Throws {@link IllegalStateException} after an unwanted removal, because Ratis would create an empty directory. */

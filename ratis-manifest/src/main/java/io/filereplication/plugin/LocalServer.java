@@ -1,6 +1,8 @@
 package io.filereplication.plugin;
 
 import java.io.IOException;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
@@ -13,6 +15,7 @@ final class LocalServer {
     private volatile @Nullable RaftServer initializing;
     private volatile @Nullable RaftServer started;
     private volatile boolean isExposed;
+    private final Set<RaftGroupId> withStandIn = ConcurrentHashMap.newKeySet();
 
     /** Records the server that has initialized a state machine. */
     void onInitialized(RaftServer server) {
@@ -55,9 +58,22 @@ final class LocalServer {
         return isExposed;
     }
 
+    void onStandInCreated(RaftGroupId group) {
+        withStandIn.add(group);
+    }
+
+    void onStandInRemoved(RaftGroupId group) {
+        withStandIn.remove(group);
+    }
+
+    /** Returns true while a {@code LeftOverGroup} occupies the group's id or locks its directory. */
+    boolean hasStandIn(RaftGroupId group) {
+        return withStandIn.contains(group);
+    }
+
     /** Returns the server's division of {@code group}, or null if the server does not serve the group. */
     RaftServer.@Nullable Division division(RaftGroupId group) {
-        return division(get(), group);
+        return hasStandIn(group) ? null : division(get(), group);
     }
 
     /** Waits until {@code server} has created the group. Returns null if that has failed, or the group was removed. */

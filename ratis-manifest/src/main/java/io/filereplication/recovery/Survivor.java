@@ -116,6 +116,11 @@ public final class Survivor implements AutoCloseable {
         requireDirectory(
                 "Raft directory", directory.resolveSibling(".").normalize().toAbsolutePath());
         lock();
+        if (!Files.exists(directory) && Files.isDirectory(RaftDirectory.removed(directory))) {
+            throw new IOException("The file group was removed from this server, and its log is in "
+                    + RaftDirectory.removed(directory)
+                    + ": start the server, which brings the group back. Recover only if it then has no quorum");
+        }
         // Replacing the log once more would set the new log aside, and name it as the old one.
         Path oldLog = replacement.isUnfinished() ? replacement.lastAside() : null;
         if (oldLog != null && !force) {

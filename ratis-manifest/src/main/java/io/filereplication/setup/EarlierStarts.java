@@ -3,6 +3,7 @@ package io.filereplication.setup;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.manifest.RaftDirectory;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -44,7 +45,9 @@ public final class EarlierStarts {
     }
 
     public boolean hasRun(RaftGroupId group) {
-        return stored.contains(group.getUuid().toString());
+        String name = group.getUuid().toString();
+        return stored.contains(name)
+                || stored.contains(RaftDirectory.removed(Path.of(name)).toString());
     }
 
     public boolean hasShippedSnapshots(RaftGroupId group) {

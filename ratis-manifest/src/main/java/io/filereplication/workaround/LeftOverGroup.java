@@ -36,8 +36,9 @@ public final class LeftOverGroup {
      * Returns a state machine that removes its group from the server, and logs an error with {@code advice}.
      *
      * @param purgedIndex the index before the first entry of the log. Never more, because Ratis purges a log that ends before the snapshot
+     * @param afterRemoval runs when Ratis has unlocked the directory, or the removal has failed
      */
-    public static StateMachine stateMachine(long purgedIndex, String advice) {
+    public static StateMachine stateMachine(long purgedIndex, String advice, Runnable afterRemoval) {
         return new BaseStateMachine() {
             /** Without a snapshot, Ratis would wait for the purged entries in a busy loop, and never close the group. */
             @Override
@@ -54,7 +55,8 @@ public final class LeftOverGroup {
                         group,
                         advice,
                         storage.getStorageDir().getRoot());
-                Thread remover = new Thread(() -> remove(server, group), server.getId() + "-" + group + "-remove");
+                Thread remover =
+                        new Thread(() -> remove(server, group, afterRemoval), server.getId() + "-" + group + "-remove");
                 remover.setDaemon(true);
                 remover.start();
             }
@@ -70,7 +72,7 @@ public final class LeftOverGroup {
     }
 
     /** Waits until the server runs, because Ratis cannot remove a group that is starting. */
-    private static void remove(RaftServer server, RaftGroupId group) {
+    private static void remove(RaftServer server, RaftGroupId group, Runnable afterRemoval) {
         try {
             boolean isPaused = false;
             while (server.getLifeCycleState() == LifeCycle.State.STARTING) {
@@ -88,6 +90,8 @@ public final class LeftOverGroup {
             LOG.warn("{}: group {} was not removed", server.getId(), group, e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
+        } finally {
+            afterRemoval.run();
         }
     }
 }

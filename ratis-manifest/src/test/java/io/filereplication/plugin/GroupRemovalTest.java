@@ -1,13 +1,19 @@
 package io.filereplication.plugin;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assertions.assertAll;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.Problem;
+import io.filereplication.setup.EarlierStarts;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -27,6 +33,7 @@ import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.TimeDuration;
+import org.apache.ratis.util.function.CheckedRunnable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -105,6 +112,19 @@ class GroupRemovalTest {
                 .build();
     }
 
+    private static String logOf(CheckedRunnable<Exception> action) throws Exception {
+        PrintStream before = System.err;
+        ByteArrayOutputStream log = new ByteArrayOutputStream();
+        System.setErr(new PrintStream(log, true, UTF_8));
+        try {
+            action.run();
+        } finally {
+            System.setErr(before);
+            before.print(log.toString(UTF_8));
+        }
+        return log.toString(UTF_8);
+    }
+
     private Path raftDirectory(String suffix) {
         return member.raft().resolve(ofFiles.getUuid() + suffix);
     }
@@ -150,6 +170,47 @@ class GroupRemovalTest {
         add(server, group);
 
         assertHasFiles(server, "a");
+    }
+
+    /** The server starts with a stand-in for the file group, which locks the directory until it is closed. */
+    @Test
+    void theFilesReturnWithAGroupThatIsAddedRightAfterTheStart() throws Exception {
+        FileReplicationServer server = start(member.builder(group));
+        put(server, "a");
+        removeAndDelete(server, id);
+        server.close();
+
+        FileReplicationServer restarted = start(member.builder());
+        String log = logOf(() -> {
+            add(restarted, group);
+            assertHasFiles(restarted, "a");
+        });
+
+        assertThat(log).doesNotContain("already locked");
+    }
+
+    @Test
+    void aRemovedGroupHasRunAndIsNotRecoveredWithoutItsLog() throws Exception {
+        RaftProperties properties = member.properties();
+        RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(properties, true);
+        FileReplicationServer server = start(member.builder(group).setProperties(properties));
+        put(server, "a");
+        String log = logOf(() -> removeAndDelete(server, ofFiles));
+        server.close();
+        FileReplicationNode.Builder survivor = FileReplicationNode.newBuilder()
+                .setPeer(member.peer())
+                .setGroup(RaftGroup.valueOf(ofFiles, member.peer()))
+                .setStorageRoot(member.data().resolve("files"))
+                .setRaftDirectory(member.raft());
+
+        assertAll(
+                () -> assertThat(log).contains("Its manifest is kept").doesNotContain("Failed to take snapshot"),
+                () -> assertThat(new EarlierStarts(NodeId.of("n1"), member.properties()).hasRun(ofFiles))
+                        .as("a mistake in the setup does not fail the next start")
+                        .isTrue(),
+                () -> assertThatThrownBy(survivor::recover).hasMessageContaining("start the server"));
+
+        assertHasFiles(start(member.builder(group)), "a");
     }
 
     @Test

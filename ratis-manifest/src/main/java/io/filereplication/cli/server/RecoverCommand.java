@@ -5,6 +5,7 @@ import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Subcommand;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeProperties;
 import io.filereplication.node.config.NodeSettings;
@@ -105,16 +106,19 @@ public final class RecoverCommand extends Subcommand {
         List<File> storage = values.containsKey(NodeKeys.RAFT)
                 ? List.of(new File(values.get(NodeKeys.RAFT)))
                 : RaftServerConfigKeys.storageDir(properties);
-        File raft = storage.stream()
-                .filter(each -> new File(each, group.getUuid().toString()).exists())
-                .findFirst()
-                .orElse(storage.get(0));
+        File raft =
+                storage.stream().filter(each -> hasLog(each, group)).findFirst().orElse(storage.get(0));
         return recover(
                 RaftPeer.newBuilder().setId(id).build(),
                 RaftGroup.valueOf(group),
                 Path.of(NodeKeys.value(values, NodeKeys.FILES)),
                 raft.toPath(),
                 properties);
+    }
+
+    private static boolean hasLog(File storage, RaftGroupId group) {
+        Path directory = storage.toPath().resolve(group.getUuid().toString());
+        return Files.exists(directory) || Files.exists(RaftDirectory.removed(directory));
     }
 
     private RecoveryReport recover(RaftPeer self, RaftGroup group, Path files, Path raft, RaftProperties properties)
