@@ -1,6 +1,7 @@
 package io.filereplication.time;
 
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
@@ -53,6 +54,7 @@ public final class Timeouts {
     }
 
     private static <T> CompletableFuture<T> unlessDone(CompletableFuture<T> future, Duration timeout, Runnable end) {
+        Objects.requireNonNull(timeout, "timeout");
         if (!future.isDone()) {
             Future<?> timer = schedule(timeout, end);
             var unused = future.whenComplete((value, failure) -> timer.cancel(false));
