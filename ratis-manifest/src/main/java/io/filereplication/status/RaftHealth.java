@@ -145,11 +145,17 @@ public final class RaftHealth {
         }
         noteLeader(division.getInfo());
         Duration silence = silence();
-        return silence.compareTo(MAX_LEADERLESS) < 0
+        return silence.compareTo(maxSilence(division)) < 0
                 ? Optional.empty()
                 : found(
                         noLeader("for " + silence.toSeconds() + " s", division).with("seconds", silence.toSeconds()),
                         false);
+    }
+
+    /** An idle leader sends only two heartbeats in each election timeout, which an application may have made long. */
+    private static Duration maxSilence(RaftServer.Division division) {
+        return Duration.ofMillis(
+                Math.max(MAX_LEADERLESS.toMillis(), division.properties().minRpcTimeoutMs()));
     }
 
     static io.filereplication.Problem noLeader(String when, RaftServer.Division division) {

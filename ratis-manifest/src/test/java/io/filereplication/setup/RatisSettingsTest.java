@@ -95,7 +95,7 @@ class RatisSettingsTest {
             harmless raft.server.data-stream.async.request.thread.pool.size: our own threads send the files
             harmless raft.server.data-stream.async.write.thread.pool.size: only writes to the data stream
             harmless raft.server.data-stream.client.pool.size: only writes to the data stream
-            harmless raft.server.rpc.timeout.min: from 20 s on, an idle follower reports no leader between heartbeats
+            adapted  raft.server.rpc.timeout.min: RaftHealth tolerates a silence of this length
             harmless raft.server.rpc.timeout.max: the duration of a failover; the writer repeats its entry
             harmless raft.server.rpc.first-election.timeout.min: the time until the first leader
             harmless raft.server.rpc.first-election.timeout.max: the time until the first leader

@@ -16,6 +16,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.DivisionInfo;
+import org.apache.ratis.server.DivisionProperties;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.LifeCycle;
@@ -42,10 +43,16 @@ class RaftHealthTest {
     });
     private List<RaftPeer> voters = List.of(RaftPeer.newBuilder().setId("n2").build());
     private final RaftConfiguration configuration = fake(RaftConfiguration.class, method -> voters);
+    private int electionTimeoutMillis = 1_000;
+    private final DivisionProperties properties = fake(DivisionProperties.class, method -> electionTimeoutMillis);
     private final RaftServer server = fake(RaftServer.class, method -> switch (method) {
         case "getLifeCycleState" -> LifeCycle.State.RUNNING;
         case "getDivision" ->
-            fake(RaftServer.Division.class, ofDivision -> ofDivision.equals("getRaftConf") ? configuration : info);
+            fake(RaftServer.Division.class, ofDivision -> switch (ofDivision) {
+                case "getRaftConf" -> configuration;
+                case "properties" -> properties;
+                default -> info;
+            });
         default -> throw new UnsupportedOperationException(method);
     });
     private final RaftHealth health =
@@ -60,6 +67,18 @@ class RaftHealthTest {
 
     private void pass(long seconds) {
         nanos += Duration.ofSeconds(seconds).toNanos();
+    }
+
+    @Test
+    void thePauseBetweenRareHeartbeatsIsNoProblem() {
+        electionTimeoutMillis = 30_000;
+        pass(15);
+        silentMillis = 15_000;
+        assertThat(health.problem()).isEmpty();
+
+        pass(15);
+        silentMillis = 30_000;
+        assertThat(health.problem()).isPresent();
     }
 
     @Test
