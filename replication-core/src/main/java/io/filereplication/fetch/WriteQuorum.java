@@ -38,7 +38,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A holder has verified and fsynced the bytes before it replies ({@code HoldRequests}). It promises to hold them until a round of the manifest
  * is over, also across a restart, and its {@code Collector} obeys that. A need notes the round when it begins, and counts no promise for an earlier
- * one. The registration takes effect only in the noted round.
+ * one. The registration takes effect only in the noted round. A need that still waits after a change of the voters begins again.
  *
  * <p>Files are offered to all voters, which relay them to each other. In a group that does not relay, larger files are offered to as many
  * voters as are needed, and to another voter if one of them fails. Listeners get only {@linkplain #offer offers}: they would use this node's link before the commit,
@@ -135,6 +135,7 @@ public final class WriteQuorum {
 
     /** The files of one change, which get their quorum or fail together. One thread adds the files and then passes the need on. */
     public static final class Need {
+        private final int copies;
         private final boolean isBulk;
         /** False if no write depends on the need. */
         private final boolean isPut;
@@ -144,7 +145,7 @@ public final class WriteQuorum {
 
         // Guarded by the quorum.
         private final Map<NodeId, String> reasons = new TreeMap<>();
-        private int copies;
+        private Set<NodeId> voters = Set.of();
         private long round;
         private long begunNanos;
         /** The number of files that still lack holders. */
@@ -216,6 +217,8 @@ public final class WriteQuorum {
 
         /** The number of holders besides this node. Known when the requests begin. */
         int needed;
+        /** True if the need has begun again with other voters. */
+        boolean isSuperseded;
 
         Wanted(Need need, FileToHold file, boolean isHere) {
             this.need = need;
@@ -224,7 +227,7 @@ public final class WriteQuorum {
         }
 
         boolean isOver() {
-            return holders.size() >= needed || need.held.isDone();
+            return isSuperseded || holders.size() >= needed || need.held.isDone();
         }
     }
 
@@ -357,14 +360,14 @@ public final class WriteQuorum {
             for (Need need : needs) {
                 open.add(need);
                 need.round = round;
-                need.copies = copies(need, voters);
+                need.voters = Set.copyOf(voters);
                 need.begunNanos = scheduler.nanoTime();
                 var unused = need.held.whenComplete((held, failure) -> forget(need));
                 need.batch = batch;
                 Map<FileToHold, Set<NodeId>> verified = takeVerified(need);
                 for (Wanted wanted : need.files) {
                     wanted.verified = verified.isEmpty() ? Set.of() : verified.getOrDefault(wanted.file, Set.of());
-                    wanted.needed = need.copies - here(wanted, voters);
+                    wanted.needed = copies(need, voters) - here(wanted, voters);
                     if (!wanted.isOver()) {
                         need.missing++;
                         lacking.add(wanted);
@@ -394,6 +397,28 @@ public final class WriteQuorum {
         return verified;
     }
 
+    /** Begins the need of {@code wanted} again if the voters have changed. Returns true if {@code wanted} is superseded. */
+    private boolean followVoters(Wanted wanted) {
+        Set<NodeId> voters = membership.voters();
+        Need need = wanted.need;
+        Batch former;
+        synchronized (this) {
+            if (wanted.isOver() || voters.isEmpty() || voters.equals(need.voters)) {
+                return wanted.isSuperseded;
+            }
+            former = need.batch;
+            open.remove(need);
+            need.earlier = new Need(need.copies, need.isBulk);
+            need.earlier.files.addAll(need.files);
+            need.files.forEach(old -> old.isSuperseded = true);
+            need.files.replaceAll(old -> new Wanted(need, old.file, old.isHere));
+            need.missing = 0;
+        }
+        var unused = begin(List.of(need));
+        former.answered.complete(null);
+        return true;
+    }
+
     private synchronized void forget(Need need) {
         open.remove(need);
     }
@@ -412,6 +437,9 @@ public final class WriteQuorum {
         }
         Optional<String> stall = Optional.empty();
         for (Wanted wanted : slow) {
+            if (followVoters(wanted)) {
+                continue;
+            }
             stall = stall.isEmpty() && wanted.need.isPut ? stall(wanted) : stall;
             failIfHopeless(wanted);
         }
@@ -443,6 +471,7 @@ public final class WriteQuorum {
 
     private Map<NodeId, String> reasons(Wanted wanted) {
         Map<NodeId, String> reasons = new TreeMap<>(wanted.need.reasons);
+        reasons.keySet().retainAll(wanted.need.voters);
         reasons.keySet().removeAll(wanted.holders);
         for (HoldRequest request : wanted.requests) {
             NodeId id = request.member.id;
@@ -738,11 +767,12 @@ public final class WriteQuorum {
                 possible += mayHold(request) ? 1 : 0;
             }
             if (!wanted.isOver() && possible < wanted.needed) {
-                int here = need.copies - wanted.needed;
-                failure = new TooFewCopiesException(wanted.file.path(), need.copies, here + possible, reasons(wanted));
+                int here = here(wanted, need.voters);
+                failure = new TooFewCopiesException(
+                        wanted.file.path(), here + wanted.needed, here + possible, reasons(wanted));
             }
         }
-        if (failure != null) {
+        if (failure != null && !followVoters(wanted)) {
             wanted.need.held.completeExceptionally(
                     membership.members().contains(self) ? failure : notMember(wanted.file));
         }

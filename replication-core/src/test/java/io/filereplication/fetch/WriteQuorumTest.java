@@ -113,6 +113,42 @@ class WriteQuorumTest {
     }
 
     @Test
+    void aLongPutTurnsToTheNewVotersAndCountsNoFormerOne() {
+        NodeId d = NodeId.of("d");
+        NodeId e = NodeId.of("e");
+        hasRound(B, manifest.round());
+        Need need = need(10, 3, false);
+        var unused = holders.hold(List.of(need));
+        time.advance(Duration.ofSeconds(20));
+
+        manifest.round(7);
+        voters.removeAll(Set.of(B, C));
+        voters.addAll(Set.of(d, e));
+        hasRound(d, 7);
+        assertThat(holders.check(Map.of())).isEmpty();
+        time.advance(Duration.ofSeconds(2));
+        assertThat(need.held()).isNotDone();
+
+        hasRound(e, 7);
+        time.advance(Duration.ofSeconds(2));
+        assertThat(need.held()).isCompletedWithValue(7L);
+    }
+
+    @Test
+    void aPutBlamesNoVoterThatHasLeft() {
+        CompletableFuture<Long> held = put(10);
+
+        voters.remove(B);
+        time.advance(TIMEOUT.multipliedBy(3));
+
+        assertThat(held)
+                .failsWithin(Duration.ZERO)
+                .withThrowableThat()
+                .withMessageContaining("c: unreachable")
+                .withMessageNotContaining("b: ");
+    }
+
+    @Test
     void theEndOfAShortFetchIsNoticedWithinAnEighthOfItsTime() {
         says.put(B, () -> HoldAnswer.fetching(1));
         CompletableFuture<Long> held = put(8 * MIB);
