@@ -49,6 +49,9 @@ import org.jspecify.annotations.Nullable;
  * new stream costs more than a small request. After timeouts, a connection is replaced at
  * growing intervals, because a TLS handshake on a starved machine takes longer than a request may. Requests on the old connection may finish.
  *
+ * <p>A connection on which another server replies is replaced too, so that the name is resolved again. The caller still
+ * gets the reply, because a joining node may know a member by a former id.
+ *
  * <p>Thread-safe. The first request to a server may read TLS files, and other requests wait for that.
  */
 public final class MemberConnections implements AutoCloseable {
@@ -56,6 +59,9 @@ public final class MemberConnections implements AutoCloseable {
     private static final Backoff SILENCE = new Backoff(Duration.ofSeconds(3), Duration.ofSeconds(12));
     /** Longer than the intervals at which a group polls its members. */
     static final Duration MAX_UNUSED = Duration.ofMinutes(1);
+
+    /** While another server replies, the connection is replaced at this interval. Java caches a name for 30 s. */
+    private static final Duration WRONG_SERVER_INTERVAL = Duration.ofSeconds(5);
 
     private static final int MAX_IDLE_STREAMS = 8;
 
@@ -134,6 +140,7 @@ public final class MemberConnections implements AutoCloseable {
         // Guarded by this object.
         private Duration silence = SILENCE.after(Duration.ZERO);
         private long silentSinceNanos = time.nanoTime();
+        private long nextReplacementNanos = time.nanoTime();
         private Queue<RequestStream> idle = new ArrayDeque<>();
 
         Connection(RaftPeer peer) {
@@ -161,7 +168,32 @@ public final class MemberConnections implements AutoCloseable {
             RequestStream stream = takeIdle();
             return (stream == null ? new RequestStream(channel, idleStreams()) : stream)
                     .send(ClientProtoUtils.toRaftClientRequestProto(request))
-                    .thenApply(ClientProtoUtils::toRaftClientReply);
+                    .thenApply(ClientProtoUtils::toRaftClientReply)
+                    .thenApply(reply -> {
+                        if (isFromAnotherServer(request, reply) && isReplacementDue()) {
+                            channel.enterIdle();
+                            endStreams();
+                        }
+                        return reply;
+                    });
+        }
+
+        /** Ratis copies the server's id from the request, but lists its own commit index first. */
+        private static boolean isFromAnotherServer(RaftClientRequest request, RaftClientReply reply) {
+            return reply.getCommitInfos().stream()
+                    .limit(1)
+                    .anyMatch(own -> !own.getServer()
+                            .getId()
+                            .equals(request.getServerId().toByteString()));
+        }
+
+        private synchronized boolean isReplacementDue() {
+            long now = time.nanoTime();
+            if (now - nextReplacementNanos < 0) {
+                return false;
+            }
+            nextReplacementNanos = now + WRONG_SERVER_INTERVAL.toNanos();
+            return true;
         }
 
         private synchronized @Nullable RequestStream takeIdle() {

@@ -89,7 +89,8 @@ public final class PrivateAccess {
     static final PrivateAccess PEER_CHANNEL = new PrivateAccess(
             "writes stop for minutes if a firewall forgets an idle connection",
             "restart the leader then",
-            field("grpc.server.GrpcServerProtocolClient", "channel", Object.class));
+            field("grpc.server.GrpcServerProtocolClient", "channel", Object.class),
+            field("grpc.server.GrpcServerProtocolClient", "hbChannel", Object.class));
 
     static final PrivateAccess CACHE_EVICTION = new PrivateAccess(
             "a server may hang while it closes",

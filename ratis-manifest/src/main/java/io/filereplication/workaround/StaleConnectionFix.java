@@ -2,11 +2,15 @@ package io.filereplication.workaround;
 
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 import org.apache.ratis.grpc.server.GrpcServicesImpl;
 import org.apache.ratis.proto.RaftProtos.ReadIndexReplyProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
@@ -15,6 +19,9 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.Channel;
 import org.apache.ratis.thirdparty.io.grpc.ClientCall;
+import org.apache.ratis.thirdparty.io.grpc.ConnectivityState;
+import org.apache.ratis.thirdparty.io.grpc.Grpc;
+import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
 import org.apache.ratis.thirdparty.io.grpc.Status;
@@ -24,6 +31,8 @@ import org.jspecify.annotations.Nullable;
  * Replaces a server's connection to a peer if it delivers nothing. Ratis 3.3.0 keeps that connection whatever times out on it. TCP and gRPC
  * double their pauses during a partition, up to two minutes, so votes and log entries would wait about as long again after the repair. If a
  * firewall has forgotten the connection, they wait even longer, while heartbeats pass on a connection of their own.
+ *
+ * <p>The same applies if the peer's name has moved to another address, and another server replies at the old one.
  *
  * <p>All groups of a server share the connection, so it stays if it passes a test. Thread-safe. Never blocks.
  */
@@ -46,27 +55,58 @@ public final class StaleConnectionFix {
         this.scheduler = scheduler;
     }
 
-    /** Replaces the connection if a request on it gets no reply, and {@code isStalled} is then still true. */
+    /** Replaces the connection if a request on it gets no reply from the peer's address, and {@code isStalled} is then still true. */
     public void test(RaftServer.Division division, RaftPeerId peer, BooleanSupplier isStalled) {
         RaftServer server = division.getRaftServer();
-        ClientCall.Listener<ReadIndexReplyProto> onReply = new ClientCall.Listener<>() {
-            @Override
-            public void onClose(Status status, Metadata trailers) {
-                if (NO_REPLY.contains(status.getCode()) && isStalled.getAsBoolean() && recent.add(peer)) {
-                    scheduler.schedule(TIMEOUT, () -> recent.remove(peer));
-                    scheduler.executeSoon(() -> replace(server, peer));
-                }
+        Runnable onStale = () -> {
+            if (isStalled.getAsBoolean() && recent.add(peer)) {
+                scheduler.schedule(TIMEOUT, () -> recent.remove(peer));
+                scheduler.executeSoon(() -> replace(server, peer));
             }
         };
         scheduler.executeSoon(() -> PrivateAccess.PEER_CHANNEL.use(division, ratis -> {
             Object client = client(server, peer);
             if (client != null) {
-                var options = CallOptions.DEFAULT.withDeadlineAfter(TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
-                var call = ((Channel) ratis.call(client, "channel")).newCall(PING, options);
-                call.start(onReply, new Metadata());
-                call.halfClose();
+                ping((Channel) ratis.call(client, "channel"), onStale, onStale);
+                // A candidate does not use this channel, and the ping must not open it.
+                if (ratis.call(client, "hbChannel") instanceof ManagedChannel heartbeats
+                        && heartbeats.getState(false) == ConnectivityState.READY) {
+                    ping(heartbeats, () -> {}, onStale);
+                }
             }
         }));
+    }
+
+    private void ping(Channel channel, Runnable onSilent, Runnable onMoved) {
+        var options = CallOptions.DEFAULT.withDeadlineAfter(TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        var call = channel.newCall(PING, options);
+        ClientCall.Listener<ReadIndexReplyProto> onReply = new ClientCall.Listener<>() {
+            @Override
+            public void onClose(Status status, Metadata trailers) {
+                if (NO_REPLY.contains(status.getCode())) {
+                    onSilent.run();
+                } else if (call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)
+                        instanceof InetSocketAddress remote) {
+                    scheduler.executeSoon(() -> {
+                        if (hasMoved(channel.authority(), remote.getAddress())) {
+                            onMoved.run();
+                        }
+                    });
+                }
+            }
+        };
+        call.start(onReply, new Metadata());
+        call.halfClose();
+    }
+
+    /** Returns true if the host of {@code authority} resolves only to other addresses than {@code connected}. Blocks. */
+    static boolean hasMoved(String authority, InetAddress connected) {
+        try {
+            return Stream.of(InetAddress.getAllByName(authority.replaceFirst(":\\d+$", "")))
+                    .noneMatch(address -> address.isAnyLocalAddress() || address.equals(connected));
+        } catch (UnknownHostException e) {
+            return false; // a new connection would fail
+        }
     }
 
     /** Returns null if the server is closing, has never had this peer, or does not use gRPC. */

@@ -75,11 +75,32 @@ class MemberConnectionsTest {
     private final AtomicInteger streams = new AtomicInteger();
     private final AtomicInteger acceptedConnections = new AtomicInteger();
     private volatile long nanos;
+    private RaftPeer addressee = peer;
 
     @AfterEach
     void close() {
         lateReply.complete(Message.EMPTY);
         closer.close();
+    }
+
+    @Test
+    void aConnectionToTheWrongServerIsReplacedAtIntervals() throws Exception {
+        startServer();
+        addressee = RaftPeer.newBuilder(peer).setId("n3").build();
+        AtomicInteger seconds = new AtomicInteger();
+        MemberConnections connections = connections(LONG_MILLIS);
+
+        await().atMost(Duration.ofMillis(LONG_MILLIS)).until(() -> {
+            nanos = Duration.ofSeconds(seconds.addAndGet(5)).toNanos();
+            assertThat(text(send(connections, GROUP, "now"))).isEqualTo("now");
+            return acceptedConnections.get() >= 3;
+        });
+
+        int before = acceptedConnections.get();
+        for (int i = 0; i < 20; i++) {
+            send(connections, GROUP, "now").get();
+        }
+        assertThat(acceptedConnections).hasValueLessThan(before + 3);
     }
 
     @Test
@@ -257,10 +278,10 @@ class MemberConnectionsTest {
 
     private CompletableFuture<RaftClientReply> send(MemberConnections connections, RaftGroupId group, String text) {
         return connections.send(
-                peer,
+                addressee,
                 RaftClientRequest.newBuilder()
                         .setClientId(ClientId.randomId())
-                        .setServerId(peer.getId())
+                        .setServerId(addressee.getId())
                         .setGroupId(group)
                         .setCallId(CallId.getAndIncrement())
                         .setMessage(Message.valueOf(text))
