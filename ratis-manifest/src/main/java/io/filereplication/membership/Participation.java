@@ -279,6 +279,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return Optional.ofNullable(managesMembers && state instanceof Open open ? open.removedBy() : null);
     }
 
+    /** Returns true if a member reports the removal of this node. Unlike {@link #removedBy}, also in an application's own server. */
+    public boolean isRemoved() {
+        return state instanceof Open open && open.removedBy() != null;
+    }
+
     // Answers for other members.
 
     /** Returns the response to {@code requester}'s request about this node's log. */

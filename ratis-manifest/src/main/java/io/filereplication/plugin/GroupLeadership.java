@@ -80,8 +80,11 @@ final class GroupLeadership implements Succession.Raft {
         return context.settings().manifest() != null;
     }
 
+    /** A closed group replies to nobody, so the reports of the others would look like a blocked port. */
     private List<RaftPeer> probedVoters() {
-        return !raft.members.voters().contains(context.self()) ? List.of() : raft.members.peers(RaftPeerRole.FOLLOWER);
+        return context.running() == null || !raft.members.voters().contains(context.self())
+                ? List.of()
+                : raft.members.peers(RaftPeerRole.FOLLOWER);
     }
 
     private CompletableFuture<?> connect(NodeId voter) {

@@ -128,7 +128,12 @@ final class GroupRaft {
         joining = enrollment == null || !enrollment.joins() ? null : newJoining(enrollment);
         report = new MembershipReport(participation, enrollment, joining, members, manifest);
         ratis = new RaftHealth(
-                settings.group(), context.server()::started, this::exclusion, this::isJoining, context.scheduler());
+                settings.group(),
+                context.server()::started,
+                this::exclusion,
+                this::isJoining,
+                participation::isRemoved,
+                context.scheduler());
         health = new NodeHealth(
                 () -> ratis.problem().isEmpty() && manifest.stopped() == null, writer::stalledFor, context.scheduler());
     }

@@ -13,8 +13,10 @@ import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.DivisionInfo;
+import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.LifeCycle;
@@ -44,18 +46,32 @@ public final class RaftHealth {
     private final AtomicLong leaderHeardNanos;
     private final Supplier<Optional<io.filereplication.Problem>> exclusion;
     private final BooleanSupplier isJoining;
+    private final BooleanSupplier isRemoved;
 
-    /**
-     * @param server returns null until the server runs
-     * @param exclusion returns the reason why the group sends this node no entries, with the way out
-     * @param isJoining true while this node requests to be added to the group
-     */
+    /** Creates an instance for a node that learns of its removal only from its own log. */
     public RaftHealth(
             RaftGroupId group,
             Supplier<@Nullable RaftServer> server,
             Supplier<Optional<io.filereplication.Problem>> exclusion,
             BooleanSupplier isJoining,
             Ticker time) {
+        this(group, server, exclusion, isJoining, () -> false, time);
+    }
+
+    /**
+     * @param server returns null until the server runs
+     * @param exclusion returns the reason why the group sends this node no entries, with the way out
+     * @param isJoining true while this node requests to be added to the group
+     * @param isRemoved true if a member has confirmed that the group no longer contains this node
+     */
+    public RaftHealth(
+            RaftGroupId group,
+            Supplier<@Nullable RaftServer> server,
+            Supplier<Optional<io.filereplication.Problem>> exclusion,
+            BooleanSupplier isJoining,
+            BooleanSupplier isRemoved,
+            Ticker time) {
+        this.isRemoved = isRemoved;
         this.exclusion = exclusion;
         this.isJoining = isJoining;
         this.group = group;
@@ -173,8 +189,19 @@ public final class RaftHealth {
         return Optional.of(new Problem(details.sentence(), needsRestart, details));
     }
 
-    private static boolean isMember(RaftServer.Division division, RaftPeerId self) {
-        return division.getRaftConf().getPeer(self, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) != null;
+    /**
+     * The log of a removed follower ends with the joint configuration, or before it, so only the members know of the
+     * removal. If none confirms it soon, the joint configuration may have been undone.
+     */
+    private boolean isMember(RaftServer.Division division, RaftPeerId self) {
+        RaftConfiguration configuration = division.getRaftConf();
+        RaftPeer own = configuration.getPeer(self, RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER);
+        if (own == null || isRemoved.getAsBoolean()) {
+            return false;
+        }
+        return configuration.getCurrentPeers().contains(own)
+                || configuration.getCurrentPeers(RaftPeerRole.LISTENER).contains(own)
+                || silence().compareTo(MAX_LEADERLESS) >= 0;
     }
 
     /** A leader that loses its quorum steps down within an election timeout. */

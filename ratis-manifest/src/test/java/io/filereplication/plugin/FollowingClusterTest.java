@@ -218,6 +218,40 @@ class FollowingClusterTest {
                 .hasMessageContaining("setConfiguration");
     }
 
+    private Server startTwoAndFindFollower() throws Exception {
+        n1.start(n1.peer, n2.peer);
+        n2.start(n1.peer, n2.peer);
+        n1.put("a");
+        n2.put("b");
+        return n1.group().parts().context.isLeader() ? n2 : n1;
+    }
+
+    @Test
+    @Tag("slow")
+    void aRemovedFollowerAsksForNoRestart() throws Exception {
+        Server leaving = startTwoAndFindFollower();
+
+        setVoters(leaving == n1 ? n2 : n1);
+
+        leaving.awaitProblem(Code.REMOVED, "not a member any more");
+        await().atMost(TIMEOUT)
+                .until(() -> leaving.group().parts().raft.ratis.silence().toSeconds() > 10);
+        leaving.awaitProblem(Code.REMOVED, "not a member any more");
+        assertThat(leaving.problem(Code.RAFT_STOPPED)).isEmpty();
+    }
+
+    @Test
+    @Tag("slow")
+    void aClosedGroupIsNotReportedAsABlockedPort() throws Exception {
+        Server closed = startTwoAndFindFollower();
+
+        closed.server.server().getDivision(closed.group().id()).close();
+
+        closed.awaitProblem(Code.RAFT_STOPPED, "restart this node");
+        (closed == n1 ? n2 : n1).awaitProblem(Code.NO_LEADER, "No leader for");
+        assertThat(closed.problem(Code.PORT_BLOCKED)).isEmpty();
+    }
+
     @Test
     void aContradictingChangeIsRejectedWhileTheApplicationHasNoLeader() throws Exception {
         n1.start(n1.peer);
