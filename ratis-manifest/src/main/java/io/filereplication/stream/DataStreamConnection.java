@@ -47,10 +47,13 @@ import org.jspecify.annotations.Nullable;
 final class DataStreamConnection {
     /** Maximum number of requests that wait for the connection. The workers of hundreds of groups may send at once. */
     private static final int MAX_WAITING = 4_096;
+    /** A rejected session replaces no younger connection, because each group gets one after a restart of the peer. */
+    private static final Duration MIN_DOUBTED_AGE = Duration.ofSeconds(10);
     /** The wait for a smaller message says nothing about the rate of the link. */
     private static final int MIN_TIMED_BYTES = 64 << 10;
 
     private final String name;
+    private final long createdNanos = System.nanoTime();
     private final RaftPeer peer;
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
@@ -437,6 +440,13 @@ final class DataStreamConnection {
             caller.responses().stream()
                     .filter(other -> other.connection().equals(connection()))
                     .forEach(StreamResponse::abort);
+        }
+
+        @Override
+        public void doubtConnection() {
+            if (System.nanoTime() - createdNanos >= MIN_DOUBTED_AGE.toNanos()) {
+                broken();
+            }
         }
 
         private DataStreamConnection connection() {

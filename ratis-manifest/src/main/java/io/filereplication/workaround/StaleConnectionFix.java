@@ -77,7 +77,7 @@ public final class StaleConnectionFix {
         }));
     }
 
-    private void ping(Channel channel, Runnable onSilent, Runnable onMoved) {
+    void ping(Channel channel, Runnable onSilent, Runnable onMoved) {
         var options = CallOptions.DEFAULT.withDeadlineAfter(TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         var call = channel.newCall(PING, options);
         ClientCall.Listener<ReadIndexReplyProto> onReply = new ClientCall.Listener<>() {

@@ -163,12 +163,11 @@ final class PeerSessions {
     void failed(NodeId server, ClientSession session, PeerTransport.Response response, WireException e) {
         if (e.kind() == WireException.Kind.SESSION_REJECTED) {
             forget(server, session);
-        } else {
-            reject(response, e);
         }
+        reject(response, e);
     }
 
-    /** Counts the message that caused {@code e} and closes the connection of {@code response}. Does nothing for errors that an honest peer can cause. */
+    /** Counts the message that caused {@code e} and closes the connection of {@code response}. Errors that an honest peer can cause abort nothing. */
     private void reject(PeerTransport.Response response, WireException e) {
         if (e.kind() == WireException.Kind.FORGED || e.kind() == WireException.Kind.MALFORMED) {
             LongAdder count = rejections.get(e.proofFailure());
@@ -176,6 +175,8 @@ final class PeerSessions {
                 count.increment();
             }
             response.reject();
+        } else if (e.kind() == WireException.Kind.SESSION_REJECTED) {
+            response.doubtConnection();
         }
     }
 

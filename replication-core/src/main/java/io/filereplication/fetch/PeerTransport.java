@@ -50,6 +50,9 @@ public interface PeerTransport extends AutoCloseable {
          * Idempotent, also after {@link #close}.
          */
         void reject();
+
+        /** Reports that the server has rejected the session, so the connection may lead to another node than the peer. Aborts no response. */
+        default void doubtConnection() {}
     }
 
     /** One message. Its memory is released by {@link #close()}. */

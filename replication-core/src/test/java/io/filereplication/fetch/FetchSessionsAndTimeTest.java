@@ -70,6 +70,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         FetchItem rest = new FetchItem(entry, item.destination(), item.hasher(), () -> false);
         assertThat(fetch(rest)).isEqualTo(new FetchOutcome.Received(30L * MIB - outcome.receivedBytes()));
         assertThat(partialBytes(rest)).isEqualTo(content);
+        assertThat(network.doubted()).as("another node may have the address").isPositive();
     }
 
     @Test
@@ -100,6 +101,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
 
         assertFailed(outcome, FetchException.Kind.AUTHENTICATION, 0);
         assertThat(peer.server().stats().unprovenSessions()).isZero();
+        assertThat(network.doubted()).as("another node may have the address").isPositive();
     }
 
     /** Only a current member gets bytes. A node that is about to join gets <em>busy</em> and keeps its session. */

@@ -31,6 +31,7 @@ public final class MemoryTransport implements PeerTransport {
     private final Map<Lane, AtomicInteger> sentOn = new ConcurrentHashMap<>();
     private final AtomicInteger unread = new AtomicInteger();
     private final AtomicInteger rejected = new AtomicInteger();
+    private final AtomicInteger doubted = new AtomicInteger();
     private volatile boolean closed;
 
     public MemoryTransport(ManualScheduler scheduler) {
@@ -89,6 +90,11 @@ public final class MemoryTransport implements PeerTransport {
     /** Returns the number of answers whose connection the reader has closed as invalid. */
     public int rejected() {
         return rejected.get();
+    }
+
+    /** Returns the number of answers that may have come from another node. */
+    public int doubted() {
+        return doubted.get();
     }
 
     /** Returns the number of packets and answers that are not closed. */
@@ -164,6 +170,11 @@ public final class MemoryTransport implements PeerTransport {
         public void close() {
             unread.addAndGet(released ? 0 : -1);
             released = true;
+        }
+
+        @Override
+        public void doubtConnection() {
+            doubted.incrementAndGet();
         }
 
         @Override
