@@ -530,6 +530,7 @@ final class Callers {
             case 1 ->
                 change.put(path, Source.stream(content, sent -> true), Attributes.NONE)
                         .attributes(path, attributes);
+            case 2 -> change.write(path, attributes, out -> out.write(content));
             default -> change.put(path, source, attributes);
         }
         return change;
