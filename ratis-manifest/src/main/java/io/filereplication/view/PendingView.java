@@ -86,7 +86,7 @@ public final class PendingView implements AutoCloseable {
     boolean link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
         for (int from = 0; from == 0 || from < entries.size(); from += SLICE_FILES) {
             if (!files.link(slice(entries, from), directory, created)) {
-                obstacle = "A file was damaged or deleted on this node";
+                obstacle = "A file was damaged or deleted on this node, or was replaced and is not registered yet";
                 if (!created.isEmpty()) {
                     Trees.deleteUnfinishedView(directory);
                 }

@@ -6,6 +6,7 @@ import io.filereplication.simulation.Spread.Outcome;
 import io.filereplication.simulation.Spread.Phase;
 import io.filereplication.simulation.Spread.Plan;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.SplittableRandom;
@@ -16,8 +17,10 @@ import java.util.SplittableRandom;
  * {@link SimulationMain}.
  */
 final class FailingRelays {
+    /** A read-only disk has a test of its own, with a tighter bound. */
+    private static final List<RelayFault> FAULTS = List.copyOf(EnumSet.complementOf(EnumSet.of(RelayFault.READ_ONLY)));
     /** So many consecutive seeds have each fault in each phase. */
-    static final int SEEDS_FOR_ALL_FAULTS = RelayFault.values().length * Phase.values().length;
+    static final int SEEDS_FOR_ALL_FAULTS = FAULTS.size() * Phase.values().length;
 
     private static final int MEMBERS = 5;
     private static final int CHUNKS = 12;
@@ -34,7 +37,7 @@ final class FailingRelays {
         SplittableRandom random = new SplittableRandom(seed);
         int kind = Math.floorMod(seed, SEEDS_FOR_ALL_FAULTS);
         Failure failure = new Failure(
-                List.of(RelayFault.values()).get(kind / Phase.values().length),
+                FAULTS.get(kind / Phase.values().length),
                 List.of(Phase.values()).get(kind % Phase.values().length),
                 random.nextInt(2, MEMBERS), // the last member relays to nobody
                 random.nextInt(CHUNKS));

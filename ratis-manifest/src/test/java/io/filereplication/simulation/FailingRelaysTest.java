@@ -30,6 +30,17 @@ final class FailingRelaysTest {
         assertThat(FailingRelays.violations(run(plan))).as("%s", plan).isEmpty();
     }
 
+    /** A relay that merely lacks the file is awaited for at least a second. */
+    @Test
+    void nobodyWaitsForARelayWithAReadOnlyDisk() {
+        Spread.Failure failure = new Spread.Failure(RelayFault.READ_ONLY, Spread.Phase.PUT, 2, 0);
+
+        Spread.Outcome outcome = run(new Spread.Plan(1, 3, 3, 1, 2_000_000, 50_000_000, true, failure));
+
+        assertThat(outcome.violations()).isEmpty();
+        assertThat(outcome.put()).isLessThan(1);
+    }
+
     @Test
     void sevenMembersGetAFileMuchFasterThanItsOriginCouldSendSixCopies() {
         Spread.Plan plan = new Spread.Plan(1, 7, 7, 1, 40_000_000, 5_000_000, true, null);

@@ -62,6 +62,16 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public void relayFailed(FileEntry entry) {
+        files.relayFailed(entry);
+    }
+
+    @Override
+    public boolean cannotRelay(FilePath path, Sha256 sha256) {
+        return files.cannotRelay(path, sha256);
+    }
+
+    @Override
     public @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
         return files.arrival(path, sha256, sizeBytes);
     }

@@ -17,5 +17,7 @@ enum RelayFault {
     /** Its disk returns wrong bytes. */
     WRONG_BYTES,
     /** It fetches from the origin and serves only complete files, as builds without relays do. */
-    OLD_BUILD
+    OLD_BUILD,
+    /** Its disk rejects every write. */
+    READ_ONLY
 }

@@ -260,6 +260,7 @@ final class Spread {
             case PAUSED -> running(member).pause();
             case FROZEN -> member.process().stop(true);
             case FULL -> member.full(true);
+            case READ_ONLY -> member.condition(SimulatedDisk.Condition.READ_ONLY);
             case DEAD -> member.die();
             case CUT_OFF ->
                 world.nodes().stream()
@@ -281,6 +282,7 @@ final class Spread {
         member.process().stop(false);
         member.losesTimeUntil(kernel.now());
         member.full(false);
+        member.condition(SimulatedDisk.Condition.HEALTHY);
         member.misreads(false);
         if (member.isUp()) {
             running(member).resume();

@@ -173,6 +173,55 @@ class IncrementalViewsTest {
         return inodes;
     }
 
+    private void place(String path, String text) {
+        node.storage.place(FilePath.of(path), text.getBytes(StandardCharsets.UTF_8));
+    }
+
+    @Test
+    void aViewWaitsForTheRegistrationOfFilesThatWereRenamedOverRegisteredOnes(@TempDir Path other) throws Exception {
+        node.time.advance(Duration.ofMinutes(3)); // the old files lose their second names
+        Path view = other.resolve("view");
+        try (PendingView pending = node.files.beginView("db/");
+                FileChange change = node.files.change()) {
+            place("db/old/a", "A");
+            assertThat(pending.poll(view)).isNull();
+            place("db/old/b", "longer");
+            assertThat(pending.poll(view)).isNull();
+            assertThat(node.log.manifest.list("db/").entries())
+                    .as("no repair is due")
+                    .allMatch(node.local::isPublished);
+
+            var unused = change.register(FilePath.of("db/old/a"), Attributes.NONE)
+                    .register(FilePath.of("db/old/b"), Attributes.NONE)
+                    .commitAsync();
+            node.time.advance(SETTLED);
+
+            assertThat(pending.poll(view)).isNotNull();
+            assertThat(view.resolve("db/old/a")).hasContent("A");
+            assertThat(view.resolve("db/old/b")).hasContent("longer");
+            assertCurrent();
+        }
+    }
+
+    @Test
+    void aViewIsDeletedIfAProgramReplacesAFileWhileItIsLinked(@TempDir Path other) throws Exception {
+        node.storage.viewWatcher = paths -> place("db/old/a", "A");
+        try (PendingView pending = node.files.beginView("db/")) {
+            assertThat(pending.poll(other.resolve("view"))).isNull();
+        }
+        assertThat(other).isEmptyDirectory();
+    }
+
+    @Test
+    void aViewShowsAFileThatWasReplacedByEqualBytes(@TempDir Path other) throws Exception {
+        node.time.advance(Duration.ofMinutes(3));
+        place("db/old/a", "a");
+        try (PendingView pending = node.files.beginView("db/")) {
+            assertThat(pending.poll(other.resolve("view"))).isNotNull();
+        }
+        assertThat(other.resolve("view/db/old/a")).hasContent("a");
+    }
+
     @Test
     void aPutLinksOnlyItsFileIntoADirectoryThatGetsANewName() throws Exception {
         List<Object> before = inodes("db/old");

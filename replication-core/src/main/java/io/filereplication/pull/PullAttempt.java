@@ -177,6 +177,9 @@ final class PullAttempt {
             end(Verdict.BUSY, String.valueOf(e.getMessage()));
         } else {
             parts.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
+            if (relaying != null) {
+                parts.files().relayFailed(entry);
+            }
             end(Verdict.FAILED, "storage failure");
         }
     }

@@ -19,6 +19,7 @@ import io.filereplication.fetch.Fetcher;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PublishedFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.time.Scheduler;
@@ -269,7 +270,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
         // A replaced version whose fetch has begun becomes an unfinished change, and this change queues behind it.
         List<FileEntry> begun = overwritten.stream()
-                .filter(old -> pulls.hasBegun(old) && !changes.has(old.path()))
+                .filter(old -> pulls.hasBegun(old) && !changes.has(old.path()) && !isObsoleteRepair(old))
                 .toList();
         begun.forEach(old -> changes.changed(new PendingChanges.State().put(old)));
         // The store must know the old entries and the change before anything is removed or published.
@@ -372,6 +373,16 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     public List<FileEntry> awaited(FilePath path) {
         return Stream.concat(changes.awaited(path).stream(), parts.pins().at(path).stream())
                 .toList();
+    }
+
+    /** Returns true if the path has had {@code old} already, and this node has written its successor, which may be at the path by now. */
+    private boolean isObsoleteRepair(FileEntry old) {
+        PublishedFile shown = files.published(old.path());
+        FileEntry next = parts.manifest().get(old.path());
+        return shown != null
+                && shown.entry().hasContentOf(old)
+                && next != null
+                && parts.selection().isOwn(next);
     }
 
     // Requests.

@@ -135,7 +135,10 @@ final class FileSender {
             }
         }
         boolean willBeHashed = opening instanceof LocalFiles.Opening.NotReady && isHashedSoon.test(wanted);
-        return willBeHashed ? RefusalCode.BUSY : RefusalCode.FILE_NOT_HERE;
+        // After FILE_NOT_HERE, a peer waits for its relay to begin. After BUSY, it tries the next member at once.
+        return willBeHashed || files.cannotRelay(wanted.path(), wanted.sha256())
+                ? RefusalCode.BUSY
+                : RefusalCode.FILE_NOT_HERE;
     }
 
     private @Nullable RefusalCode sendRange(

@@ -250,6 +250,26 @@ final class Contents {
         }
     }
 
+    /**
+     * Returns true if another program has put other bytes at the path of {@code known}. May hash the file. Requests no repair, because the
+     * program may be about to register these bytes.
+     */
+    boolean isOverwritten(PublishedFile known) throws StorageException {
+        FileEntry entry = known.entry();
+        Seen seen = disk.stat(entry.path().value());
+        if (seen == null || known.isStill(seen)) {
+            return false;
+        }
+        try {
+            return !seen.isFile()
+                    || seen.stamp().sizeBytes() != entry.sizeBytes()
+                    || foreign.isOther(entry.path(), entry.sha256(), seen.stamp())
+                    || verify(entry, 0) != Presence.HERE;
+        } catch (InterruptedException e) {
+            throw interrupted("Hashing " + entry.path(), e);
+        }
+    }
+
     /** See {@link LocalFiles#doubt}. */
     void doubt(FilePath path, Sha256 sha256) throws StorageException {
         Kept copy = kept.get(Names.of(path, sha256));

@@ -16,6 +16,11 @@ public interface FileSource {
         return null;
     }
 
+    /** Returns true if this node's disk has just failed to store this content, so that no peer should wait for its arrival. Does not block. */
+    default boolean cannotRelay(FilePath path, Sha256 sha256) {
+        return false;
+    }
+
     /** Marks all copies of this content of {@code path} as doubtful. They are hashed before they are used again. Durable on return. */
     void doubt(FilePath path, Sha256 sha256) throws StorageException;
 }

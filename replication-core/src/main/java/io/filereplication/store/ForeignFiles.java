@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.disk.FileStamp;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
@@ -20,6 +21,9 @@ final class ForeignFiles {
     private final Map<FilePath, Content> contents = bounded();
     /** Files whose fsync failed. They still read correctly, but the disk may not have their bytes. Only a new copy can be trusted. */
     private final Map<FilePath, FileStamp> failedSyncs = bounded();
+
+    /** The number of open registrations in place of each path. The limit of concurrent puts bounds this map. */
+    private final Map<FilePath, Integer> registrations = new HashMap<>();
 
     private static <T> Map<FilePath, T> bounded() {
         return new LinkedHashMap<>() {
@@ -54,6 +58,18 @@ final class ForeignFiles {
     synchronized @Nullable FileStamp stampOf(FileEntry entry) {
         Content known = contents.isEmpty() ? null : contents.get(entry.path());
         return known != null && entry.sha256().equals(known.sha256()) ? known.stamp() : null;
+    }
+
+    synchronized void registrationBegun(FilePath path) {
+        registrations.merge(path, 1, Integer::sum);
+    }
+
+    synchronized void registrationEnded(FilePath path) {
+        registrations.computeIfPresent(path, (same, count) -> count == 1 ? null : count - 1);
+    }
+
+    synchronized boolean isBeingRegistered(FilePath path) {
+        return registrations.containsKey(path);
     }
 
     synchronized void syncFailed(FilePath path, FileStamp stamp) {

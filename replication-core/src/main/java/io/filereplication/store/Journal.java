@@ -8,6 +8,7 @@ import io.filereplication.ManifestView;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
+import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.Records;
 import io.filereplication.log.NodeLog;
@@ -569,6 +570,18 @@ final class Journal implements AutoCloseable {
         synchronized (index) {
             if (file.equals(published.get(file.path()))) {
                 set(file.path(), file.doubted());
+            }
+        }
+    }
+
+    /** Like {@link #doubt}, for a file whose path now has {@code other}. If that is another inode, views are intact, so no watcher is told. */
+    void overwritten(PublishedFile file, FileStamp other) {
+        synchronized (index) {
+            if (other.inode() == file.stamp().inode()) {
+                doubt(file);
+            } else if (file.equals(published.get(file.path()))) {
+                PublishedFile doubted = file.doubted();
+                index.replace(published.put(file.path(), doubted), doubted);
             }
         }
     }

@@ -115,6 +115,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     PartialFile receive(FileEntry entry) throws StorageException;
 
+    /** Records that the disk has failed to store a file that this node was to relay; see {@link #cannotRelay}. From memory. */
+    void relayFailed(FileEntry entry);
+
     /** Returns true if this many bytes can be written without deleting anything. */
     boolean hasSpace(long bytes) throws StorageException;
 
@@ -230,7 +233,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * Adds hard links to these files to a view, whether they are published or kept. The files use disk space until the view is deleted.
      * No switch runs meanwhile, so pass a long list in slices. {@link Disk#show} describes the other parameters and the failures.
      *
-     * @return false if a file is not on this node; nothing was done then
+     * @return false if a file is not on this node, or another program has replaced it. The caller must then delete the view, unless
+     *     {@code created} is empty
      */
     boolean link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
@@ -435,7 +439,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
         ALREADY_HERE,
         /** The manifest has another content at the path, or none. */
         SUPERSEDED,
-        /** The manifest is being loaded, or an unfinished change will publish this path. Try again. */
+        /** The manifest is being loaded, or an unfinished change or registration in place will publish this path. Try again. */
         POSTPONED,
         FAILED,
         /** The thread was interrupted first, or another file of the same change failed. The bytes are kept. */

@@ -304,12 +304,16 @@ final class Publisher {
         if (!manifest.isSettled()) {
             return Outcome.of(Result.POSTPONED);
         }
+        // Read before the manifest, because a registration ends after its log entry is applied.
+        boolean undoesRegistration = undoesRegistration(entry);
         long applied = manifest.appliedIndex();
         FileEntry registered = manifest.get(entry.path());
         if (registered == null || !registered.hasContentOf(entry)) {
             return Outcome.of(applied >= entry.contentLsn().index() ? Result.SUPERSEDED : Result.POSTPONED);
         }
-        if (manifest.isMidChange() || parts.host().wanted().isChanging(entry.path())) {
+        if (undoesRegistration
+                || manifest.isMidChange()
+                || parts.host().wanted().isChanging(entry.path())) {
             return Outcome.of(Result.POSTPONED);
         }
         try {
@@ -317,6 +321,19 @@ final class Publisher {
         } catch (StorageException e) {
             return Outcome.failed(e);
         }
+    }
+
+    /**
+     * Returns true if publishing {@code entry} would repair a path whose new file is being registered in place. A local put of the old content
+     * is no repair, and its caller may be the one that has the registration open.
+     */
+    private boolean undoesRegistration(FileEntry entry) {
+        if (!parts.foreign().isBeingRegistered(entry.path())) {
+            return false;
+        }
+        PublishedFile known = journal.get(entry.path());
+        Kept copy = kept.get(Names.of(entry));
+        return known != null && known.entry().version().equals(entry.version()) && copy != null && !copy.hasOtherUser();
     }
 
     private boolean isHere(FileEntry entry) throws StorageException {

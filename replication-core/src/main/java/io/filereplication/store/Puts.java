@@ -387,8 +387,26 @@ final class Puts {
                 }
                 closed = true;
             }
+            release();
+        }
+
+        /** Runs once. */
+        void release() {
             puts.decrementAndGet();
             parts.collector().release(file);
+        }
+    }
+
+    /** A kept file that is at its path already. No repair replaces it until it is closed. */
+    private final class InPlace extends Durable {
+        InPlace(Kept file, FilePath path, Sha256 sha256, long sizeBytes) {
+            super(file, path, sha256, sizeBytes);
+        }
+
+        @Override
+        void release() {
+            foreign.registrationEnded(path);
+            super.release();
         }
     }
 
@@ -466,6 +484,7 @@ final class Puts {
                 result.close();
                 result = null;
             } else if (isCounted) {
+                foreign.registrationEnded(path);
                 puts.decrementAndGet();
             }
             isCounted = false;
@@ -479,6 +498,7 @@ final class Puts {
         void read(int maxConcurrent, Map<String, Boolean> reachable, Map<String, String> listed, Set<String> writable)
                 throws StorageException, InterruptedException {
             beginPut(maxConcurrent);
+            foreign.registrationBegun(path);
             isCounted = true;
             Hashed hashed;
             try (Disk.Reader in = open(reachable, listed)) {
@@ -527,12 +547,13 @@ final class Puts {
             }
             PublishedFile replaced = parts.journal().get(path);
             if (replaced != null && !replaced.stamp().equals(hashed.stamp())) {
-                parts.journal().doubt(replaced); // its content may be registered again before this file is published
+                // Its content may be registered again before this file is published.
+                parts.journal().overwritten(replaced, hashed.stamp());
             }
             contents.checkOlderCopy(path, content, hashed.stamp());
             parts.saveDigests(hashed.digests());
             Kept file = hasFailedSync ? contents.copy(path, content) : linkOrCopy(path, name, hashed.stamp(), content);
-            result = new Durable(file, path, content, hashed.digests().sizeBytes());
+            result = new InPlace(file, path, content, hashed.digests().sizeBytes());
         }
 
         private StorageException changed() {

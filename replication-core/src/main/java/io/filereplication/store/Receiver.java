@@ -13,7 +13,9 @@ import io.filereplication.disk.PartialFiles;
 import io.filereplication.disk.SpaceReservations.Reservation;
 import io.filereplication.store.LocalFiles.Whole;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -32,6 +34,10 @@ final class Receiver {
     private static final Logger LOG = LoggerFactory.getLogger(Receiver.class);
     /** If the first file of another path turns out to be damaged, a second one is tried. */
     private static final int LOCAL_TRIES = 2;
+    /** No peer waits longer for a relay. Afterwards a peer must learn that the file is not here, or it would never count its attempts. */
+    private static final Duration FAILED_RELAY_TIME = Duration.ofSeconds(10);
+
+    private static final int MAX_FAILED_RELAYS = 4_096;
 
     private final StoreParts parts;
     private final Disk disk;
@@ -41,6 +47,8 @@ final class Receiver {
     private final PartialFiles partials;
     /** The open partial files, by name. */
     private final Map<String, PartialFiles.Open> receiving = new ConcurrentHashMap<>();
+    /** The time of the first failure of each name, the oldest first. Guarded by this. */
+    private final Map<String, Long> failedRelays = new LinkedHashMap<>();
 
     Receiver(StoreParts parts, Contents contents, Reuse reuse) {
         this.parts = parts;
@@ -120,6 +128,20 @@ final class Receiver {
     Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
         PartialFiles.Open open = receiving.get(Names.of(path, sha256));
         return open == null || open.entry().sizeBytes() != sizeBytes ? null : open.arrival();
+    }
+
+    /** See {@link LocalFiles#relayFailed}. */
+    synchronized void relayFailed(FileEntry entry) {
+        failedRelays.putIfAbsent(Names.of(entry), parts.host().scheduler().nanoTime());
+        if (failedRelays.size() > MAX_FAILED_RELAYS) {
+            failedRelays.remove(failedRelays.keySet().iterator().next());
+        }
+    }
+
+    /** See {@link FileSource#cannotRelay}. */
+    synchronized boolean cannotRelay(FilePath path, Sha256 sha256) {
+        Long failedNanos = failedRelays.isEmpty() ? null : failedRelays.get(Names.of(path, sha256));
+        return failedNanos != null && parts.host().scheduler().nanoTime() - failedNanos < FAILED_RELAY_TIME.toNanos();
     }
 
     /** Marks a file that is being relayed as doubtful. It is hashed again when it is complete. */

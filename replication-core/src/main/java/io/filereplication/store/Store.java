@@ -239,6 +239,16 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public void relayFailed(FileEntry entry) {
+        receiver.relayFailed(entry);
+    }
+
+    @Override
+    public boolean cannotRelay(FilePath path, Sha256 sha256) {
+        return receiver.cannotRelay(path, sha256);
+    }
+
+    @Override
     public @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
         Arrival upload = sizeBytes == Arrival.UNKNOWN_SIZE ? puts.upload(sha256) : null;
         return upload != null ? upload : receiver.arrival(path, sha256, sizeBytes);
@@ -721,13 +731,27 @@ public final class Store implements LocalFiles {
 
     @Override
     public boolean link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+        Set<PublishedFile> overwritten = new HashSet<>();
+        for (FileEntry file : files) {
+            PublishedFile known = journal.get(file.path());
+            if (known != null && known.has(file) && contents.isOverwritten(known)) {
+                overwritten.add(known);
+            }
+        }
+        List<PublishedFile> fromPaths = new ArrayList<>();
         List<Kept> used = new ArrayList<>();
         switching.lock();
         try {
             Map<String, String> links = new LinkedHashMap<>();
             for (FileEntry file : files) {
                 String source = file.path().value();
-                if (!journal.has(file) || contents.hasTwin(file.path())) {
+                PublishedFile known = journal.get(file.path());
+                if (known != null
+                        && known.has(file)
+                        && !overwritten.contains(known)
+                        && !contents.hasTwin(file.path())) {
+                    fromPaths.add(known);
+                } else {
                     Kept copy = kept.use(Names.of(file));
                     if (copy == null) {
                         return false;
@@ -741,10 +765,20 @@ public final class Store implements LocalFiles {
                 links.put(file.path().value(), source);
             }
             disk.show(links, directory, created);
-            return true;
+            // Other programs take no lock, and may have renamed a file to one of the paths meanwhile.
+            return fromPaths.stream().allMatch(this::isUnchanged);
         } finally {
             used.forEach(kept::release);
             switching.unlock();
+        }
+    }
+
+    private boolean isUnchanged(PublishedFile file) {
+        try {
+            return file.isStill(disk.stat(file.path().value()));
+        } catch (StorageException e) {
+            log.failure(LOG, "cannot check {} for a view; will retry", file.path(), e);
+            return false;
         }
     }
 

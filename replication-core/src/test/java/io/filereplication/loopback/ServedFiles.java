@@ -39,7 +39,7 @@ public final class ServedFiles {
         void before(FilePath path, long position) throws StorageException;
     }
 
-    /** Handles the two methods that a server calls. Other methods fail. */
+    /** Handles the methods that a server calls. Other methods fail. */
     private @Nullable Object call(Object proxy, Method method, Object[] arguments) {
         if (method.getName().equals("open")) {
             return open(new Name((FilePath) arguments[0], (Sha256) arguments[1]), (long) arguments[2]);
@@ -47,6 +47,9 @@ public final class ServedFiles {
         if (method.getName().equals("doubt")) {
             doubted.add((FilePath) arguments[0]);
             return null;
+        }
+        if (method.getName().equals("cannotRelay")) {
+            return false;
         }
         if (method.getName().equals("arrival")) {
             return null;

@@ -7,6 +7,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
+import io.filereplication.disk.Names;
+import io.filereplication.store.PendingFile;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
@@ -59,6 +61,43 @@ class PinnedFilesTest {
             assertThat(pinned.firstMissing()).isNull();
             node.assertNotHere(PATH);
         }
+    }
+
+    /** Begins a registration in place, during which a view fetches the {@code old} version. */
+    private PendingFile placeBesideAViewOf(FileEntry old) throws Exception {
+        node.run();
+        node.files.write(PATH, content("placed"));
+        PendingFile placed = node.files.files().keepPlaced(PATH);
+        try (PinnedFiles pinned = node.puller.pin(List.of(old))) {
+            assertThat(pinned.firstMissing()).isEqualTo(old);
+            assertThat(pinned.fetchMissing()).isTrue();
+            node.advance(Duration.ofSeconds(5));
+            assertThat(pinned.firstMissing()).isNull();
+        }
+        return placed;
+    }
+
+    @Test
+    void aViewLeavesAFileAtItsPathWhileItIsRegisteredInPlace() throws Exception {
+        try (PendingFile unused = placeBesideAViewOf(rewrite())) {
+            assertThat(node.files.read(PATH)).isEqualTo(content("placed"));
+            node.fetcher.has(A, content("placed"));
+            List<FileEntry> placed =
+                    node.manifest.change(List.of(PATH.value(), "second"), content("placed"), OneNode.SELF, List.of());
+            node.run();
+            placed.forEach(node::assertHere);
+        }
+        assertThat(node.files.disk.list(Names.KEPT)).noneMatch(name -> name.startsWith(Names.FOREIGN));
+        assertThat(node.count("missing")).isZero();
+    }
+
+    @Test
+    void aPathIsRepairedAfterItsRegistrationInPlaceWasAbandoned() throws Exception {
+        FileEntry old = rewrite();
+        placeBesideAViewOf(old).close();
+        node.advance(Duration.ofMinutes(1));
+
+        node.assertHere(old);
     }
 
     @Test
