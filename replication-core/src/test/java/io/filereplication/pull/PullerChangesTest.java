@@ -103,6 +103,10 @@ class PullerChangesTest {
         node.advance(Duration.ofSeconds(5));
         complaint.get(1, TimeUnit.MINUTES);
 
+        assertThat(node.files.read(INDEX)).isEqualTo(content("rows"));
+        // The complaint may get the lock only after the repair. A server follows it with this request.
+        assertThat(node.puller.verifySoon(damaged)).isTrue();
+        node.run();
         entries.forEach(node::assertHere);
         node.assertNotHere(LATEST);
     }
