@@ -216,7 +216,7 @@ public interface FileChange extends AutoCloseable {
     /**
      * Sets the write quorum: the number of voters that must hold the bytes durably before the change is registered.
      * This node counts if it votes. With 1, losing this node's disk can lose the files until other nodes have fetched
-     * them.
+     * them. While a voter is being removed, and for up to a minute afterwards, 1 means 2 on that voter and on listeners.
      *
      * @param least at least 1. The default comes from the group's settings and is usually a majority
      */

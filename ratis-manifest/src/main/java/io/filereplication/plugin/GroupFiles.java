@@ -26,6 +26,7 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.FileServer;
+import io.filereplication.status.RemovalNotice;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
@@ -51,6 +52,7 @@ final class GroupFiles {
     /** The scheduler whose tasks may wait for space in the writer's queue. */
     final Scheduler clientScheduler;
 
+    final RemovalNotice removalNotice;
     final TrashRequests trash;
     final LocalFileReplication replication;
 
@@ -148,6 +150,8 @@ final class GroupFiles {
                 fetching.progressTimeout(),
                 routes != null,
                 context.newLog());
+        removalNotice = new RemovalNotice(context.scheduler(), context.random()::nextLong);
+        quorum.requireSecondCopyWhile(removalNotice::isActive);
         if (raft.beside().isPresent()) {
             // The server gets such a group some time after the plugin's start.
             quorum.awaitFirst(raft.writer.opened(), node.settings.writer().timeout());

@@ -161,7 +161,8 @@ final class GroupParts implements AutoCloseable {
                 joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle,
                 raft::termReport,
                 files.trash::handle,
-                leadership.reachability::report);
+                leadership.reachability::report,
+                files.removalNotice::renew);
         upgrade = new FormatUpgrade(
                 manifest,
                 LogEntries.FORMAT,

@@ -13,10 +13,13 @@ import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
@@ -44,11 +47,12 @@ import org.jspecify.annotations.Nullable;
  * <p>A put relies on a quorum of the voters at its time. So a change has these steps:
  *
  * <ol>
- *   <li>End the round. From then on, no put takes effect that relied on earlier voters.
+ *   <li>If a voter leaves, notify it and the listeners, whose puts then need at least two copies. End the round. From then on, no put
+ *       takes effect that relied on earlier voters, or only on the leaving one. Builds up to 0.5.0 ignore the notice.
  *   <li>Wait until each file that was registered until then is on at least half as many remaining voters as the group will have.
  *   <li>Write a log entry, and wait until a quorum of the new voters has applied it. Ratis does not check this, and a configuration
  *       without a quorum can never be committed or undone. {@link #force} does not skip this step.
- *   <li>Submit the new configuration to Raft. If the voters have changed meanwhile, start again.
+ *   <li>Submit the new configuration to Raft. If the voters have changed meanwhile, or a member has missed the notice, start again.
  * </ol>
  *
  * <p>Step 2 does not wait for a majority, because a new member would then have to join as a listener and fetch everything first.
@@ -72,6 +76,9 @@ public final class MemberChange {
     private static final Duration MAX_PROOF_AGE = Duration.ofSeconds(5);
     /** Members get this long to confirm a log entry, even after the timeout. Otherwise the failure would blame healthy members. */
     private static final Duration MIN_PROOF_WAIT = Duration.ofSeconds(2);
+
+    /** Much shorter than the lifetime of a notice. */
+    private static final Duration NOTICE_INTERVAL = Duration.ofSeconds(5);
 
     private final Group group;
     private final Scheduler time;
@@ -107,6 +114,9 @@ public final class MemberChange {
 
         /** Ends the current round of the manifest. Returns a log index that this node has applied and that includes the end of the round. */
         long endRound() throws IOException, InterruptedException;
+
+        /** Sends a {@link io.filereplication.status.RemovalNotice}. Completes within seconds, with its id if {@code member} confirms it. */
+        CompletableFuture<OptionalLong> announceRemoval(NodeId member);
 
         /** Writes a log entry that changes nothing. Returns a log index that this node has applied and that includes the entry. */
         long writeEntry() throws IOException, InterruptedException;
@@ -400,6 +410,11 @@ public final class MemberChange {
         /** Grows with each consecutive request that finds the leader busy with a change. */
         private Duration busyPause = Duration.ZERO;
 
+        /** The id of the last notice that each member has confirmed. */
+        private final Map<NodeId, Long> notices = new HashMap<>();
+
+        private Deadline renewal = new Deadline(time, NOTICE_INTERVAL);
+
         Attempt(String notDone, Deadline deadline) {
             this.notDone = notDone;
             this.deadline = deadline;
@@ -458,9 +473,44 @@ public final class MemberChange {
                     && members().isSame(now));
         }
 
-        /** Returns false if the voters have changed meanwhile. The quorum is checked last, so that its proof is fresh. */
+        /** Returns false if the checks must be repeated. The quorum is checked after the files, so that its proof is fresh. */
         private boolean awaitSafety(Members now, Members next) throws MemberChangeException, InterruptedException {
-            return (isForced || awaitFiles(now, next)) && awaitQuorum(now, next);
+            if (isForced) {
+                return awaitQuorum(now, next);
+            }
+            confirmNotices(now, next);
+            if (!awaitFiles(now, next) || !awaitQuorum(now, next)) {
+                return false;
+            }
+            confirmNotices(now, next);
+            return now.voters().equals(votersOfRound);
+        }
+
+        /** A member with a new notice may have put a single copy until now, so the round must end again. A silent member may be lost, and is skipped. */
+        private void confirmNotices(Members now, Members next) {
+            sendNotices(now, next).forEach((member, reply) -> {
+                OptionalLong id = reply.join();
+                if (id.isPresent() && !Objects.equals(notices.put(member, id.getAsLong()), id.getAsLong())) {
+                    votersOfRound = List.of();
+                }
+            });
+        }
+
+        private void renewNotices(Members now, Members next) {
+            if (renewal.isOver()) {
+                var unused = sendNotices(now, next);
+            }
+        }
+
+        /** A remaining voter needs no notice, because it keeps the files that it puts. */
+        private Map<NodeId, CompletableFuture<OptionalLong>> sendNotices(Members now, Members next) {
+            renewal = new Deadline(time, NOTICE_INTERVAL);
+            List<RaftPeer> leaving = now.votersNotIn(next);
+            return leaving.isEmpty()
+                    ? Map.of()
+                    : Stream.concat(leaving.stream(), now.listeners().stream())
+                            .map(RaftIds::nodeId)
+                            .collect(Collectors.toMap(member -> member, group::announceRemoval));
         }
 
         private void awaitResponse(RaftPeer joining) throws MemberChangeException, InterruptedException {
@@ -488,6 +538,7 @@ public final class MemberChange {
             votersOfRound = now.voters();
             String reason = null;
             while (members().voters().equals(now.voters())) {
+                renewNotices(now, next);
                 Optional<String> obstacle = missingCopies(now, next, index);
                 if (obstacle.isEmpty()) {
                     return true;
@@ -526,6 +577,7 @@ public final class MemberChange {
             }
             return new FilteredCopies(group, now, next, lacking.keySet()).obstacle(index, () -> {
                 waiting.accept("counting the copies of each file");
+                renewNotices(now, next);
                 isCountCutShort = deadline.isOver();
                 return !isCountCutShort;
             });

@@ -18,7 +18,9 @@ import io.filereplication.status.Exclusions;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.status.NodeStatus;
+import io.filereplication.status.RemovalNotice;
 import io.filereplication.stream.AddressBook;
+import io.filereplication.time.Timeouts;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.StagingTimeoutFix;
 import java.io.IOException;
@@ -30,6 +32,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
@@ -218,7 +221,17 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public long endRound() throws IOException, InterruptedException {
+        // A node that is behind would name a round that is over, and end none.
+        long unused = writeEntry();
         return files.replication.endRound();
+    }
+
+    @Override
+    public CompletableFuture<OptionalLong> announceRemoval(NodeId member) {
+        CompletableFuture<OptionalLong> id = send(member, RemovalNotice.REQUEST)
+                .thenApply(RemovalNotice::idOf)
+                .exceptionally(silent -> OptionalLong.empty());
+        return Timeouts.completeAfter(MEMBER_TIMEOUT, id, OptionalLong.empty());
     }
 
     @Override

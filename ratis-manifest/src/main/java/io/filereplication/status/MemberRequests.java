@@ -24,6 +24,7 @@ import org.jspecify.annotations.Nullable;
  * @param term returns null while this node may not vote
  * @param emptyTrash handles the request to empty the trash
  * @param reach returns the voters to which this node can connect
+ * @param removalNotice handles a {@link RemovalNotice}
  */
 public record MemberRequests(
         LocalStatus status,
@@ -31,7 +32,19 @@ public record MemberRequests(
         Function<RaftPeer, JoinReply> joins,
         Supplier<@Nullable TermReport> term,
         Function<StatusRequestProto, ByteString> emptyTrash,
-        Supplier<ReachReport> reach) {
+        Supplier<ReachReport> reach,
+        Supplier<ByteString> removalNotice) {
+    /** Creates handlers that ignore a {@link RemovalNotice}. */
+    public MemberRequests(
+            LocalStatus status,
+            Function<NodeId, MemberLog> log,
+            Function<RaftPeer, JoinReply> joins,
+            Supplier<@Nullable TermReport> term,
+            Function<StatusRequestProto, ByteString> emptyTrash,
+            Supplier<ReachReport> reach) {
+        this(status, log, joins, term, emptyTrash, reach, () -> StatusMessages.UNKNOWN_REQUEST);
+    }
+
     /** Returns nothing if the bytes are no member's request, and an empty reply to a request that only a newer build knows. */
     public Optional<ByteString> handle(ByteString request) {
         return Optional.ofNullable(StatusMessages.parseRequest(request))
@@ -47,6 +60,7 @@ public record MemberRequests(
                     case TERM -> TermReport.encode(term.get());
                     case EMPTY_TRASH -> emptyTrash.apply(parsed);
                     case REACH -> reach.get().encode();
+                    case REMOVAL_NOTICE -> removalNotice.get();
                     case REQUEST_NOT_SET -> StatusMessages.UNKNOWN_REQUEST;
                 });
     }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
@@ -21,7 +22,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
@@ -224,6 +228,41 @@ class FollowingClusterTest {
         n1.put("a");
         n2.put("b");
         return n1.group().parts().context.isLeader() ? n2 : n1;
+    }
+
+    @Test
+    void aLeavingServerTakesNoSingleCopyWithIt() throws Exception {
+        follows = false;
+        Server leaving = startTwoAndFindFollower();
+        Server staying = leaving == n1 ? n2 : n1;
+        staying.group().pausePulling();
+        putOneCopy(leaving, "before").get();
+
+        assertThatThrownBy(() -> staying.group()
+                        .changeMembers()
+                        .whileWaiting(reason -> {
+                            if (leaving.group().parts().files.removalNotice.isActive()) {
+                                throw new CancellationException();
+                            }
+                        })
+                        .remove(leaving.peer.getId(), TIMEOUT))
+                .isInstanceOf(CancellationException.class);
+        CompletableFuture<?> late = putOneCopy(leaving, "late");
+        assertThatThrownBy(() -> late.get(1, TimeUnit.SECONDS)).isInstanceOf(TimeoutException.class);
+
+        staying.group().resumePulling();
+        late.get();
+        staying.group().changeMembers().remove(leaving.peer.getId(), TIMEOUT);
+        leaving.stop();
+        staying.awaitFile("before");
+        staying.awaitFile("late");
+    }
+
+    private CompletableFuture<?> putOneCopy(Server server, String path) throws Exception {
+        try (FileChange change = server.group().files().change().copies(1)) {
+            change.put(FilePath.of(path), Files.writeString(directory.resolve(path), path), Attributes.NONE);
+            return change.commitAsync();
+        }
     }
 
     @Test

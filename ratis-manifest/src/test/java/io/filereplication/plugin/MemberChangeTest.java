@@ -18,8 +18,10 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
@@ -60,6 +62,9 @@ final class MemberChangeTest {
         /** The members whose filter excludes {@code hot/a}, which is on the second page of paths. */
         final Set<NodeId> filtered = new HashSet<>();
 
+        /** The members that confirm a notice, with its id. */
+        final Map<NodeId, Long> noticeIds = new TreeMap<>();
+
         int pages;
         int rejections;
         long index = 10;
@@ -96,6 +101,16 @@ final class MemberChangeTest {
         public long endRound() {
             done.add("end of round");
             return ++index;
+        }
+
+        @Override
+        public CompletableFuture<OptionalLong> announceRemoval(NodeId member) {
+            Long id = noticeIds.get(member);
+            if (id == null) {
+                return CompletableFuture.completedFuture(OptionalLong.empty());
+            }
+            done.add("notice to " + member);
+            return CompletableFuture.completedFuture(OptionalLong.of(id));
         }
 
         @Override
@@ -188,6 +203,32 @@ final class MemberChangeTest {
 
     private void add() throws Exception {
         change().add(peer("d"), WAIT);
+    }
+
+    @Test
+    void theLeavingVoterAndTheListenersAreNotifiedBeforeTheRoundEnds() throws Exception {
+        group.members = group.members.with(listener("d"));
+        Stream.of("a", "b", "c", "d").forEach(id -> group.noticeIds.put(NodeId.of(id), 1L));
+
+        remove("c");
+
+        assertThat(group.done)
+                .startsWith("notice to c", "notice to d", "end of round")
+                .containsOnlyOnce("end of round");
+    }
+
+    @Test
+    void theFilesAreCheckedAgainIfTheLeavingVoterHasRestarted() {
+        group.noticeIds.put(NodeId.of("c"), 1L);
+        lacks("a");
+        lacks("b");
+        pauses.add(() -> {
+            group.noticeIds.put(NodeId.of("c"), 2L);
+            long singleCopy = ++group.index;
+            group.lacking.replaceAll((member, earlier) -> singleCopy);
+        });
+
+        assertThatThrownBy(() -> remove("c")).hasMessageContaining("but is on 0");
     }
 
     @Test

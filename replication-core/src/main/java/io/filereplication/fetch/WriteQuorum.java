@@ -80,6 +80,7 @@ public final class WriteQuorum {
     private final NodeId self;
     private final Membership membership;
     private volatile Supplier<CompletableFuture<?>> start = () -> CompletableFuture.completedFuture(null);
+    private volatile BooleanSupplier isVoterLeaving = () -> false;
     private final ManifestView manifest;
     private final Peers peers;
     private final PeerResolver order;
@@ -329,7 +330,15 @@ public final class WriteQuorum {
         return need.files.stream().anyMatch(wanted -> copies(need, voters) > here(wanted, voters));
     }
 
-    private static int copies(Need need, Set<NodeId> voters) {
+    /** Raises a quorum of one to two while {@code isVoterLeaving}, which must not block. */
+    public void requireSecondCopyWhile(BooleanSupplier isVoterLeaving) {
+        this.isVoterLeaving = isVoterLeaving;
+    }
+
+    private int copies(Need need, Set<NodeId> voters) {
+        if (need.isPut && need.copies == 1 && voters.size() > 1 && isVoterLeaving.getAsBoolean()) {
+            return 2;
+        }
         return need.copies > 0 ? need.copies : voters.size() / 2 + 1;
     }
 
