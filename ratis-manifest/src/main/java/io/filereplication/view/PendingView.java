@@ -40,6 +40,7 @@ public final class PendingView implements AutoCloseable {
 
     private @Nullable Chosen chosen;
     private String obstacle = "";
+    private boolean checksLinks = true;
 
     private record Chosen(View view, PinnedFiles pinned) {}
 
@@ -48,6 +49,11 @@ public final class PendingView implements AutoCloseable {
         this.files = files;
         this.puller = puller;
         this.prefix = prefix;
+    }
+
+    /** Links a file that another program has changed, instead of waiting. The caller must hash each link, and replace a wrong one. */
+    public void skipLinkChecks() {
+        checksLinks = false;
     }
 
     /**
@@ -85,7 +91,11 @@ public final class PendingView implements AutoCloseable {
     /** Like {@link LocalFiles#link}, but deletes the view if it returns false. Switches run between the slices, so the files must be pinned. */
     boolean link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
         for (int from = 0; from == 0 || from < entries.size(); from += SLICE_FILES) {
-            if (!files.link(slice(entries, from), directory, created)) {
+            List<FileEntry> slice = slice(entries, from);
+            boolean isLinked = checksLinks
+                    ? files.link(slice, directory, created)
+                    : files.linkUnchecked(slice, directory, created);
+            if (!isLinked) {
                 obstacle = "A file was damaged or deleted on this node, or was replaced and is not registered yet";
                 if (!created.isEmpty()) {
                     Trees.deleteUnfinishedView(directory);

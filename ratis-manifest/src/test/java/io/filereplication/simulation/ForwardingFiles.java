@@ -177,6 +177,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public boolean linkUnchecked(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
+        return files.linkUnchecked(entries, directory, created);
+    }
+
+    @Override
     public void watchPublished(Consumer<FilePath> watcher) {
         files.watchPublished(watcher);
     }

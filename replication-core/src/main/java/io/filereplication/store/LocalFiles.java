@@ -238,6 +238,11 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      */
     boolean link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
+    /** Like {@link #link}, but may link bytes that another program has put at a path. The caller must hash each link. */
+    default boolean linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+        return link(files, directory, created);
+    }
+
     /** Tells {@code watcher} of each path that gets or loses its file, or whose file is doubted or repaired. It must not block or do I/O. */
     void watchPublished(Consumer<FilePath> watcher);
 

@@ -40,6 +40,7 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -738,6 +739,22 @@ public final class Store implements LocalFiles {
                 overwritten.add(known);
             }
         }
+        // Other programs take no lock, and may rename a file to one of the paths meanwhile.
+        return link(files, directory, created, overwritten, this::isUnchanged);
+    }
+
+    @Override
+    public boolean linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+        return link(files, directory, created, Set.of(), linked -> true);
+    }
+
+    private boolean link(
+            List<FileEntry> files,
+            Path directory,
+            Set<String> created,
+            Set<PublishedFile> overwritten,
+            Predicate<PublishedFile> checkAfterLink)
+            throws StorageException {
         List<PublishedFile> fromPaths = new ArrayList<>();
         List<Kept> used = new ArrayList<>();
         switching.lock();
@@ -765,8 +782,7 @@ public final class Store implements LocalFiles {
                 links.put(file.path().value(), source);
             }
             disk.show(links, directory, created);
-            // Other programs take no lock, and may have renamed a file to one of the paths meanwhile.
-            return fromPaths.stream().allMatch(this::isUnchanged);
+            return fromPaths.stream().allMatch(checkAfterLink);
         } finally {
             used.forEach(kept::release);
             switching.unlock();

@@ -113,7 +113,7 @@ class BackupCommandsTest {
         fr("rm", "changed/a").succeeds();
 
         assertThat(backup.code()).isNotZero();
-        assertThat(backup.err()).contains("changed/a");
+        assertThat(backup.err()).contains("changed/a is damaged on this node, which fetches it again");
         assertThat(fr("backup", backups, "--list").succeeds().out()).isEmpty();
     }
 
