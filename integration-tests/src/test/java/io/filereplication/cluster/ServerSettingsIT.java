@@ -414,7 +414,8 @@ class ServerSettingsIT {
         try (TestCluster cluster = cluster(3)) {
             assertFilesWork(cluster.start(), "before-");
 
-            cluster.stop(3);
+            // The next leader starts with the limit again, which holds back even its first entry.
+            cluster.leader(servers.get(0).fileGroup).stop();
 
             assertFilesWork(cluster, "first-");
             assertFilesWork(cluster, "second-");

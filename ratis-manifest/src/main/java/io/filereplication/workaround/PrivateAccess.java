@@ -126,7 +126,8 @@ public final class PrivateAccess {
             field("RaftServerImpl", "leaderStepDownWaitTime", TimeDuration.class),
             field("RaftServerImpl", "role", Object.class),
             method("RoleInfo", "getLeaderState", Optional.class),
-            field("LeaderStateImpl", "followerMaxGapThreshold", long.class));
+            field("LeaderStateImpl", "followerMaxGapThreshold", long.class),
+            method("LeaderStateImpl", "submitUpdateCommitEvent", void.class));
 
     private static final List<PrivateAccess> ALL = List.of(
             LISTENER_STAGING,

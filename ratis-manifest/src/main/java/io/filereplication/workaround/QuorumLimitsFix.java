@@ -31,6 +31,8 @@ public final class QuorumLimitsFix {
             Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
             if (leader != null && (long) ratis.call(leader, "followerMaxGapThreshold") != ANY_GAP) {
                 ratis.set(leader, "followerMaxGapThreshold", ANY_GAP);
+                // Ratis checks for a commit only after another append, which a leader that is not ready never makes.
+                ratis.call(leader, "submitUpdateCommitEvent");
             }
         });
     }
