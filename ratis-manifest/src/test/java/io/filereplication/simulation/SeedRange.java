@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.CheckCounts;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -17,7 +18,12 @@ final class SeedRange {
      *
      * @param reports one for each of the first seeds that violated something, with how to repeat it
      */
-    record Result(long seeds, long violatingSeeds, FaultTable table, List<String> reports) {
+    record Result(
+            long seeds,
+            long violatingSeeds,
+            FaultTable table,
+            CheckCounts<Check, Excuse> counts,
+            List<String> reports) {
         /** The one line that says it all. */
         String summary() {
             return String.format("%,d seeds, %,d faults, %,d violations", seeds, table.total(), violatingSeeds);
@@ -29,6 +35,7 @@ final class SeedRange {
     private final Supplier<Variant> variants;
     private final AtomicLong next;
     private final FaultTable table = new FaultTable();
+    private final CheckCounts<Check, Excuse> counts = Excuse.newCounts();
     private final List<String> reports = new ArrayList<>();
     private long ran;
     private long violating;
@@ -65,7 +72,7 @@ final class SeedRange {
             Thread.currentThread().interrupt();
             throw new AssertionError("Interrupted", e);
         }
-        return new Result(ran, violating, table, reports);
+        return new Result(ran, violating, table, counts, reports);
     }
 
     /** The same until the first seed that violates something in the words of {@code complaint}; others do not count. */
@@ -89,7 +96,8 @@ final class SeedRange {
         try {
             return Simulation.run(seed, variants.get(), pool, Trace.silent(), wanted);
         } catch (RuntimeException | Error e) {
-            return new Simulation.Outcome(seed, 0, 0, 0, 0, new FaultTable(), Set.of(), List.of(String.valueOf(e)));
+            return new Simulation.Outcome(
+                    seed, 0, 0, 0, 0, new FaultTable(), Excuse.newCounts(), Set.of(), List.of(String.valueOf(e)));
         }
     }
 
@@ -101,8 +109,9 @@ final class SeedRange {
         ran++;
         observer.accept(outcome);
         table.add(outcome.faults());
-        boolean counts = outcome.violations().stream().anyMatch(violation -> !wanted.isNot(violation));
-        if (counts) {
+        counts.add(outcome.counts());
+        boolean violates = outcome.violations().stream().anyMatch(violation -> !wanted.isNot(violation));
+        if (violates) {
             violating++;
             if (reports.size() < MAX_REPORTED) {
                 reports.add(report(outcome));

@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.CheckCounts;
 import java.lang.reflect.Method;
 import java.util.List;
 import java.util.Set;
@@ -30,6 +31,7 @@ final class Simulation {
             long handovers,
             long virtualNanos,
             FaultTable faults,
+            CheckCounts<Check, Excuse> counts,
             Set<Method> returned,
             List<String> violations) {}
 
@@ -79,6 +81,7 @@ final class Simulation {
                 kernel.handovers(),
                 kernel.now(),
                 world.faults().table(),
+                world.counts(),
                 world.returned(),
                 world.violations());
     }

@@ -38,6 +38,7 @@ final class SimulationMain {
                 .observe(outcome -> printProgress(outcome, ended.incrementAndGet()))
                 .run(kernels);
         System.out.println(result.table());
+        System.out.println(result.counts());
         result.reports().forEach(System.out::println);
         System.out.println(result.summary());
         List<String> unseen =

@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.CheckCounts;
 import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
@@ -38,6 +39,7 @@ final class World {
     private final Book book;
     private final ReplicatedLog log;
     private final Checks checks;
+    private final CheckCounts<Check, Excuse> counts = Excuse.newCounts();
     private final Promises promises;
     private final Readers readers = new Readers(this);
     private final Rotation rotation;
@@ -93,6 +95,10 @@ final class World {
 
     Checks checks() {
         return checks;
+    }
+
+    CheckCounts<Check, Excuse> counts() {
+        return counts;
     }
 
     Promises promises() {
