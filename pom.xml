@@ -488,7 +488,7 @@
               <additionalJOption>-J-XX:TieredStopAtLevel=1</additionalJOption>
               <additionalJOption>-J-XX:+UseSerialGC</additionalJOption>
             </additionalJOptions>
-            <!-- src/build/ApiSources.java writes these sources. The internal types come from the class path, which needs the legacy mode. -->
+            <!-- .mvn/ApiSources.java writes these sources. The internal types come from the class path, which needs the legacy mode. -->
             <sourcepath>${project.build.directory}/api/sources</sourcepath>
             <outputDirectory>${project.build.directory}/api</outputDirectory>
             <legacyMode>true</legacyMode>
@@ -842,7 +842,7 @@
                   <executable>${java.home}/bin/java</executable>
                   <arguments>
                     <argument>-XX:TieredStopAtLevel=1</argument>
-                    <argument>${project.basedir}/../src/build/ApiSources.java</argument>
+                    <argument>${project.basedir}/../.mvn/ApiSources.java</argument>
                     <argument>${project.basedir}/..</argument>
                     <argument>${project.artifactId}</argument>
                     <argument>${project.build.directory}/api</argument>

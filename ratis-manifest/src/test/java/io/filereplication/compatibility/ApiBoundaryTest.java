@@ -14,7 +14,7 @@ import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
-/** The list in docs/embedding.md and the annotation {@link Internal} draw the same boundary, and the API does not lead beyond it. */
+/** The list in .mvn/api.txt and the annotation {@link Internal} draw the same boundary, and the API does not lead beyond it. */
 class ApiBoundaryTest {
     private static final Pattern OWN_TYPE = Pattern.compile("io\\.filereplication(\\.[a-z0-9]+)*\\.[A-Z][\\w$]*");
 
@@ -22,7 +22,7 @@ class ApiBoundaryTest {
     void eachPublicTypeIsEitherListedOrMarkedAsInternal() throws Exception {
         assertThat(ApiTypes.all().stream().filter(type -> !ApiTypes.isInternal(type)))
                 .as(
-                        "the public types without @Internal on them or on their package, and the list of the API in docs/embedding.md")
+                        "the public types without @Internal on them or on their package, and the list of the API in .mvn/api.txt")
                 .isNotEmpty()
                 .containsExactlyInAnyOrderElementsOf(ApiTypes.listed());
     }
@@ -44,8 +44,7 @@ class ApiBoundaryTest {
                         .filter(signature -> OWN_TYPE.matcher(signature)
                                 .results()
                                 .anyMatch(name -> !api.contains(ApiTypes.load(name.group())))))
-                .as(
-                        "signatures with internal types: mark the member with @Internal, or list the type in docs/embedding.md")
+                .as("signatures with internal types: mark the member with @Internal, or list the type in .mvn/api.txt")
                 // This one was released. The puller's methods of that interface are marked.
                 .containsExactly("Puller extends interface io.filereplication.store.StoreHost$Wanted");
     }

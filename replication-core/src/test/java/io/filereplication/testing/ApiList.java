@@ -7,19 +7,18 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.regex.Pattern;
 
-/** The table "The API" of docs/embedding.md. */
+/** The list of the API in .mvn/api.txt. */
 public final class ApiList {
-    private static final Pattern ROW =
-            Pattern.compile("(?m)^\\| `(io\\.filereplication[.a-z0-9]*)` \\| .+ \\| `(.+)` \\|$");
+    private static final Pattern PACKAGE = Pattern.compile("(?m)^([.a-z0-9]+): .+((?:\\R  .+)+)");
 
     private ApiList() {}
 
     /** Binary names, such as {@code io.filereplication.status.RaftHealth$Problem}. Tests run in the directory of their module. */
     public static List<String> names() throws IOException {
-        return ROW.matcher(Files.readString(Path.of("..", "docs", "embedding.md")))
+        return PACKAGE.matcher(Files.readString(Path.of("..", ".mvn", "api.txt")))
                 .results()
-                .flatMap(row -> Arrays.stream(row.group(2).split("`, `", -1))
-                        .map(type -> row.group(1) + "." + type.replace('.', '$')))
+                .flatMap(listed -> Arrays.stream(listed.group(2).strip().split("\\s+", -1))
+                        .map(type -> listed.group(1) + "." + type.replace('.', '$')))
                 .toList();
     }
 }

@@ -10,15 +10,16 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Selects the sources from which the Javadoc is generated: the types of the table "The API" in docs/embedding.md, without their internal
- * members. The build runs this, and no jar contains it.
+ * Selects the sources from which the Javadoc is generated: the types in api.txt, without their internal members.
+ * The build runs this, and no jar contains it.
  *
  * <p>The arguments are the repository, the module, and the directory to replace. The patterns rely on the format of the sources.
  * {@code PublishedJarsIT} checks the result.
  */
 final class ApiSources {
-    private static final Pattern ROW =
-            Pattern.compile("(?m)^\\| `(io\\.filereplication[.a-z0-9]*)` \\| (.+) \\| `(.+)` \\|$");
+    /** A package of the list: its name, its description, and the lines with its types. */
+    private static final Pattern PACKAGE = Pattern.compile("(?m)^([.a-z0-9]+): (.+)((?:\\R  .+)+)");
+
     private static final Pattern INTERNAL_MEMBER = Pattern.compile("(?m)^( +@\\w+.*\n)* +@Internal\n");
     private static final Pattern INTERNAL_COMPONENT = Pattern.compile(",\n +@Internal [^,)\n]+ (\\w+)");
     private static final Pattern NESTED_TYPE =
@@ -32,13 +33,13 @@ final class ApiSources {
                 .toList();
         Path target = Path.of(args[2]);
         delete(target);
-        String document = Files.readString(repository.resolve("docs/embedding.md"));
-        for (MatchResult row : ROW.matcher(document).results().toList()) {
-            String directory = row.group(1).replace('.', '/');
+        String list = Files.readString(repository.resolve(".mvn/api.txt"));
+        for (MatchResult listed : PACKAGE.matcher(list).results().toList()) {
+            String directory = listed.group(1).replace('.', '/');
             for (Path root : roots) {
                 if (Files.exists(root.resolve(directory).resolve("package-info.java"))) {
                     copyPackage(
-                            row,
+                            listed,
                             root.resolve(directory),
                             target.resolve("sources").resolve(directory));
                 }
@@ -47,15 +48,15 @@ final class ApiSources {
     }
 
     /**
-     * The description comes from the table, because a package's own description is about its implementation. The page of serialized
+     * The description comes from the list, because a package's own description is about its implementation. The page of serialized
      * forms is excluded, because it would name internal types.
      */
-    private static void copyPackage(MatchResult row, Path from, Path to) throws IOException {
+    private static void copyPackage(MatchResult listed, Path from, Path to) throws IOException {
         Files.createDirectories(to);
         Files.writeString(
                 to.resolve("package-info.java"),
-                "/** " + row.group(2) + "\n@serial exclude */\npackage " + row.group(1) + ";\n");
-        for (String type : row.group(3).split("`, `")) {
+                "/** " + listed.group(2) + "\n@serial exclude */\npackage " + listed.group(1) + ";\n");
+        for (String type : listed.group(3).strip().split("\\s+")) {
             String[] names = type.split("\\.");
             String source = Files.readString(from.resolve(names[0] + ".java")).replace("\r\n", "\n");
             String selected = names.length == 1 ? source : onlyNested(source, names[0], names[1]);
@@ -79,7 +80,7 @@ final class ApiSources {
         Matcher record = Pattern.compile("(?ms)^    (public )?record " + nested + "\\(.*?(\\{\\}|^    \\})$")
                 .matcher(source);
         if (!record.find()) {
-            throw new IllegalArgumentException(outer + " has no record " + nested + ", which docs/embedding.md lists");
+            throw new IllegalArgumentException(outer + " has no record " + nested + ", which api.txt lists");
         }
         // Other sources import the other nested types.
         String others = NESTED_TYPE
