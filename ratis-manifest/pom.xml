@@ -135,8 +135,9 @@
               <target>
                 <java sourcefile="${project.basedir}/src/build/RenderRunbook.java" fork="true" classpathref="maven.plugin.classpath" failonerror="true">
                   <jvmarg value="-XX:TieredStopAtLevel=1" />
-                  <arg value="${project.basedir}/../docs/operations.md" />
                   <arg value="${project.build.outputDirectory}/io/filereplication/node/http/runbook.html" />
+                  <arg value="${project.basedir}/../docs/runbook.md" />
+                  <arg value="${project.basedir}/../docs/operations.md" />
                 </java>
               </target>
             </configuration>

@@ -1,4 +1,4 @@
-# Alerts for Prometheus. Name this file under rule_files. The runbook, docs/operations.md, has the steps for each alert.
+# Alerts for Prometheus. Name this file under rule_files. The runbook, docs/runbook.md, has the steps for each alert.
 # The rules need no particular job name. Give each cluster a job of its own.
 groups:
   - name: file-replication

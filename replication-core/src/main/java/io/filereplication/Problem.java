@@ -17,12 +17,12 @@ import java.util.stream.Collectors;
  * Code.DISK_FULL.problem("3 missing files do not fit on this disk: free some space").with("files", 3)
  * }</pre>
  *
- * @param facts values by name. "Problem codes" in docs/operations.md has the names for each code
+ * @param facts values by name. "Problem codes" in docs/runbook.md has the names for each code
  * @param sentence the cause and the way out, without a full stop
  */
 public record Problem(Code code, Map<String, String> facts, String sentence) {
     /**
-     * The kinds of problems, each with its section of the runbook. "Problem codes" in docs/operations.md explains them. Names never
+     * The kinds of problems, each with its section of the runbook. "Problem codes" in docs/runbook.md explains them. Names never
      * change. Later versions may add codes, so a {@code switch} needs a default case.
      */
     public enum Code {
@@ -75,7 +75,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
             this.section = section;
         }
 
-        /** The anchor of the section in docs/operations.md, which a stand-alone node serves as {@code /runbook}. */
+        /** The anchor of the section in docs/runbook.md or docs/operations.md. A stand-alone node serves both as {@code /runbook}. */
         public String section() {
             return section;
         }

@@ -21,13 +21,13 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Tests the runbook in docs/operations.md. The test causes each incident, runs the document's commands, and checks the result. The
+ * Tests docs/runbook.md and docs/operations.md. The test causes each incident, runs the document's commands, and checks the result. The
  * nodes run the command-line jar, with settings from files and mutual TLS.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
 @Tag("slow")
 class OperationsIT {
-    private static final Path DOCUMENT = Documents.root().resolve("docs/operations.md");
+    private static final Path DOCUMENT = Documents.root().resolve("docs/runbook.md");
     private static final String FULL_DISK = "The disk is full";
     private static final int ROOM_MIB = 64;
 
@@ -125,10 +125,9 @@ class OperationsIT {
         try (ShellScript script = new ShellScript(home, "/tmp/operations")) {
             makeNodes(script);
             script.add("room of n2", shell.isEmpty() ? "" : "TMPFS=" + ROOM_MIB + "m\n");
-            for (Documents.Block block : Documents.blocks(DOCUMENT, "sh")) {
+            for (Documents.Block block : blocks()) {
                 if (!block.heading().equals(FULL_DISK) || !shell.isEmpty()) {
                     List<String> around = AROUND.get(block.heading());
-                    assertThat(around).as(block.heading()).isNotNull();
                     script.add("before " + block.heading(), around.get(0))
                             .add(block)
                             .add("after " + block.heading(), around.get(1));
@@ -150,6 +149,14 @@ class OperationsIT {
                     .contains("\"members\":[\"n1\",\"n2\"]", "\"missing_files\":0", "\"recovered\":false");
             assertExported(Files.readString(cluster.resolve("metrics")));
         }
+    }
+
+    /** The commands of operations.md run before the runbook's last incident, which ends the cluster. */
+    private static List<Documents.Block> blocks() throws IOException {
+        List<Documents.Block> blocks = new ArrayList<>(Documents.blocks(DOCUMENT, "sh"));
+        blocks.addAll(blocks.size() - 1, Documents.blocks(DOCUMENT.resolveSibling("operations.md"), "sh"));
+        assertThat(blocks).map(Documents.Block::heading).containsExactlyInAnyOrderElementsOf(AROUND.keySet());
+        return blocks;
     }
 
     /** The HTTP endpoint exports exactly the metrics of the catalogue. */

@@ -15,9 +15,10 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** The metrics and settings that docs/operations.md names exist, and docs/reference.md lists every metric. */
+/** The metrics and settings that docs/operations.md and docs/runbook.md name exist, and docs/reference.md lists every metric. */
 class OperationsTest {
     private static final String DOCUMENT = "docs/operations.md";
+    private static final String RUNBOOK = "docs/runbook.md";
     private static final String ALERTS = "docs/deploy/alerts.yml";
     private static final String REFERENCE = "docs/reference.md";
     private static final Pattern IN_PROMETHEUS = Pattern.compile("file_replication_[a-z0-9_]+");
@@ -42,7 +43,7 @@ class OperationsTest {
                 Catalogue.all().stream().flatMap(OperationsTest::shown).collect(Collectors.toSet());
 
         Set<String> named = IN_PROMETHEUS
-                .matcher(Documents.read(DOCUMENT) + Documents.read(ALERTS))
+                .matcher(Documents.read(DOCUMENT) + Documents.read(RUNBOOK) + Documents.read(ALERTS))
                 .results()
                 .map(found -> found.group())
                 .filter(name -> !name.equals("file_replication_"))
@@ -60,14 +61,14 @@ class OperationsTest {
                 .map(found -> "`" + found.group(1) + "`")
                 .toList();
 
-        assertThat(Documents.read(DOCUMENT)).contains(alerts);
+        assertThat(Documents.read(RUNBOOK)).contains(alerts);
     }
 
     @Test
     void namesOnlySettingsThatExist() throws Exception {
         String keys = Documents.section(REFERENCE, "settings");
 
-        List<String> unknown = SETTING.matcher(Documents.read(DOCUMENT))
+        List<String> unknown = SETTING.matcher(Documents.read(DOCUMENT) + Documents.read(RUNBOOK))
                 .results()
                 .map(found -> found.group(1))
                 .filter(key -> !keys.contains("`" + key + "`"))

@@ -36,7 +36,7 @@ public final class NodeKeys {
             "ROLE",
             "voter",
             "The role with which this node joins: `voter`, or `listener`, which has every file but no vote. A"
-                    + " [listener](operations.md#listeners) never bootstraps a group. A member keeps its role until it is"
+                    + " [listener](runbook.md#listeners) never bootstraps a group. A member keeps its role until it is"
                     + " removed.");
     public static final String LISTEN = option(
             "node.listen",
@@ -98,7 +98,7 @@ public final class NodeKeys {
             "node.tls.key",
             "FILE",
             "",
-            "The PEM file with this node's key from [your own authority](operations.md#a-certificate-expires-or-"
+            "The PEM file with this node's key from [your own authority](runbook.md#a-certificate-expires-or-"
                     + "is-wrong), in place of `node.tls`.");
     public static final String TLS_CERTIFICATE =
             setting("node.tls.certificate", "FILE", "", "The PEM file with the certificate of that key.");

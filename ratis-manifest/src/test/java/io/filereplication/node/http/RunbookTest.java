@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Locale;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -14,8 +15,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** The status page links each problem to its section in docs/operations.md. */
+/** The status page links each problem to its section in docs/runbook.md. */
 class RunbookTest {
+    private static final Path RELEASED_ANCHORS = Path.of("src/test/resources/released/runbook-anchors.txt");
+
     private final Runbook runbook = Runbook.load();
 
     @ParameterizedTest
@@ -26,8 +29,8 @@ class RunbookTest {
 
     @Test
     void theTableOfCodesHasEachCodeWithItsSection() throws IOException {
-        List<String> rows = Pattern.compile("(?m)^\\| `([a-z0-9_]+)` \\|.*\\(#([a-z0-9-]+)\\) \\|$")
-                .matcher(Files.readString(Path.of("../docs/operations.md")))
+        List<String> rows = Pattern.compile("(?m)^\\| `([a-z0-9_]+)` \\|.*#([a-z0-9-]+)\\) \\|$")
+                .matcher(Files.readString(Path.of("../docs/runbook.md")))
                 .results()
                 .map(row -> row.group(1) + " " + row.group(2))
                 .toList();
@@ -58,13 +61,35 @@ class RunbookTest {
     void everyReleasedAnchorIsStillThere() throws IOException {
         String page = runbook.page();
 
-        assertThat(Files.readAllLines(Path.of("src/test/resources/released/runbook-anchors.txt")))
+        assertThat(Files.readAllLines(RELEASED_ANCHORS))
                 .isNotEmpty()
-                .allSatisfy(anchor -> assertThat(page).contains(" id=\"" + anchor + "\""));
+                .allSatisfy(anchor -> assertThat(page).containsOnlyOnce(" id=\"" + anchor + "\""));
+    }
+
+    /** Released alerts and the released Javadoc name docs/operations.md as the runbook. */
+    @Test
+    void releasedLinksToOperationsLeadToTheRunbook() throws IOException {
+        String operations = Files.readString(Path.of("../docs/operations.md"));
+        List<String> anchors = Pattern.compile("(?m)(?:^#+ |<a id=\")([\\w -]+)")
+                .matcher(operations)
+                .results()
+                .map(anchor -> anchor.group(1).toLowerCase(Locale.ROOT).replace(' ', '-'))
+                .toList();
+
+        assertThat(anchors).containsAll(Files.readAllLines(RELEASED_ANCHORS));
+        assertThat(operations.substring(operations.lastIndexOf("<a id="))).contains("](runbook.md");
     }
 
     @Test
-    void hasTablesAndCommandsButNoLinkToAnotherDocument() {
-        assertThat(runbook.page()).contains("<table>", "<pre><code").doesNotContainPattern("href=\"[^#]");
+    void linksBetweenTheTwoDocumentsStayOnThePage() {
+        assertThat(runbook.page()).contains("href=\"#operations\"", "href=\"#runbook\"");
+    }
+
+    @Test
+    void hasTablesAndCommandsButNoPictureAndNoLinkToAnotherDocument() {
+        assertThat(runbook.page())
+                .contains("<table>", "<pre><code")
+                .doesNotContain("<img")
+                .doesNotContainPattern("href=\"[^#]");
     }
 }
