@@ -37,8 +37,12 @@ public interface FileChange extends AutoCloseable {
     /**
      * Copies {@code source} as the new content of {@code path}. Blocks.
      *
-     * @throws StorageException with {@link StorageException.Kind#CHANGED} if another program truncates, extends,
-     *     overwrites or replaces the source meanwhile. The file is then not added to the change
+     * <p>No program may write to the source during this call. A write that keeps the size and the modification time
+     * goes unnoticed, as can happen with a memory mapping or a coarse clock. The file then has the bytes that were
+     * read.
+     *
+     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the size, the inode or the modification
+     *     time of the source changes meanwhile. The file is then not added to the change
      */
     FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException;
 
@@ -112,7 +116,8 @@ public interface FileChange extends AutoCloseable {
 
     /**
      * Registers the file that already exists at {@code path} below the storage root. The file is hashed and fsynced,
-     * and rejected if it changes meanwhile. Never change its bytes in place afterwards.
+     * and rejected if its size, inode or modification time changes meanwhile. Never change its bytes in place, either
+     * during this call or afterwards.
      */
     FileChange register(FilePath path, Attributes attributes) throws StorageException, InterruptedException;
 
@@ -170,6 +175,9 @@ public interface FileChange extends AutoCloseable {
      * source's path still has {@code source}. A move counts as a put and a delete.
      *
      * <p>The same change may give the source's path another file, so two moves can swap two files. The target may be below the source.
+     *
+     * <p>A node that moves a large file with a hard link does not hash it again, so undetected damage moves with the
+     * file.
      */
     default FileChange move(FileEntry source, FilePath target)
             throws IOException, StorageException, InterruptedException {

@@ -27,7 +27,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p><b>Threads:</b> thread-safe. Callbacks on the returned futures run on separate threads, so they may block and may
  * call this object. A {@link ManifestListener} must not call a blocking method, because it would deadlock: such a call
- * throws {@link IllegalStateException}. A group runs 256 callbacks at once, and further ones wait. Meanwhile {@code get} and
+ * throws {@link IllegalStateException}. A group runs 256 callbacks at once, plus 256 for the calls that running
+ * callbacks make. Further ones wait in the heap, including those of {@link FollowedViews#onNewView}, so a callback must
+ * not wait for an unrelated one. Replication, views and timeouts continue. Meanwhile {@code get} and
  * {@code join} of a returned future still end in time, but may run that future's callbacks on the calling thread.
  *
  * <p><b>Errors:</b> {@link ChangeRefusedException} means that the change had no effect. {@link OutcomeUnknownException} means
@@ -44,6 +46,8 @@ public interface FileReplication {
      * Puts {@code source} into the cluster as {@code path}, and replaces the file that is registered there. Readers see the old
      * version until Raft has committed the new one. Blocks until the file is registered, and then up to 30 s until it is
      * published here; see {@link FileChange#commit}.
+     *
+     * <p>No program may write to the source meanwhile; see {@link FileChange#put(FilePath, Path, Attributes)}.
      */
     FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException;
@@ -177,6 +181,9 @@ public interface FileReplication {
      *
      * <p>Never write to these files. Deleted files use disk space until you delete the directory. This node goes on
      * publishing files while it makes the links.
+     *
+     * <p>If a program has replaced a file below the storage root, the view may have to wait until that file is
+     * registered, or until a scan has repaired the path.
      *
      * @param directory must not exist yet; outside the storage root, on the same file system
      * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is missing, this

@@ -20,6 +20,13 @@ import java.time.Duration;
  * is logged and retried. The delay counts in the node's {@code stale_seconds}, and a failure that lasts for 10 s is the
  * problem {@link Problem.Code#VIEWS_STALLED}.
  *
+ * <p>Views do not survive a restart, and the node makes the first one only after it has reached a leader.
+ *
+ * <p><b>Costs:</b> the node keeps up to four directories for reuse, named {@code spare-NUMBER}, in which it links only
+ * the changed files. Without a spare, the next view links every file. After the first view, the node spends at most a
+ * quarter of the time on the views of each prefix. The last view keeps the space of deleted files, so if a new file of
+ * the prefix does not fit on the disk, delete that file or close the views.
+ *
  * <p>Thread-safe.
  */
 public interface FollowedViews extends AutoCloseable {

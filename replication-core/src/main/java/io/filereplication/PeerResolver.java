@@ -4,6 +4,9 @@ import java.util.List;
 
 /**
  * Selects the peers from which a file may be fetched, best first. Called again for every attempt. Thread-safe, no I/O.
+ *
+ * <p>A node with its own resolver does not use the chain of relays, so give a resolver to all members or to none. If
+ * the resolver throws an exception, the node logs it and continues.
  */
 @FunctionalInterface
 public interface PeerResolver {

@@ -433,6 +433,10 @@ public final class FileReplicationNode implements AutoCloseable {
          * <p>Needs the peer, the group and both directories, and opens no port. Durable on return. After a crash, the node starts with either
          * the old or the new log. The old log is moved aside, not deleted.
          *
+         * <p>To recover a file group of your own server, create a builder only for this call. Give it {@link #setPeer},
+         * {@link #setGroup} with the file group's id, {@link #setStorageRoot}, {@link #setRaftDirectory} with the
+         * server's storage directory, and {@link #setFilter} if you have a filter. Then start your server as before.
+         *
          * @throws IOException if the node is running, has nothing to recover, or needs a newer build
          */
         public RecoveryReport recover() throws IOException {

@@ -80,7 +80,7 @@ import org.slf4j.LoggerFactory;
  * <p>Build the plugin before the server. Building checks every setting, opens each group's storage, and adds the file server to
  * the parameters. It also switches off the settings with which the Raft log is not durable, and sets those of {@link Builder#shipSnapshots} and of
  * {@linkplain Builder#setParameters TLS}. Later changes to the properties have no effect on the
- * plugin. Close the plugin before or after the server.
+ * plugin. Close the plugin before the server, so that a leader can transfer its leadership. The other order is safe too.
  *
  * <p>Thread-safe.
  */
@@ -258,6 +258,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
      *
      * <p>Blocks while the storage is opened, and while a removed group with the same id is being closed.
      *
+     * <p>If the server has several storage directories, add the group to it with {@code format=true}, or Ratis chooses
+     * no directory. At later starts, call {@link Builder#addGroup} instead, because the server finds the group on its
+     * disk.
+     *
      * @throws IllegalArgumentException if the group already exists, another state machine has written its Raft directory, or a setting is invalid
      * @throws IllegalStateException if the plugin is closed
      * @throws StorageException if the storage root cannot store files safely
@@ -269,6 +273,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /**
      * Ends file replication of a group, and waits until its storage is closed. Does nothing if the group is unknown. Only needed
      * for a group that the server was never told to serve: a group that the server removes ends by itself.
+     *
+     * <p>The exception is a state machine that contains the manifest. After its {@code notifyGroupRemove}, call this
+     * method on a thread of your own.
      */
     public void removeGroup(RaftGroupId group) {
         groups.remove(group);
@@ -281,6 +288,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
      *
      * <p>Checks that the server has this plugin's id, registry, parameters and properties, that it listens at its data stream address,
      * and that the named addresses of the other members are valid. Each message names the line to add.
+     *
+     * <p>The logger {@code SetupCheck} reports the mistakes that do not fail the start. These include a missing
+     * registry for a group that is already on the disk, and mistakes in groups that are added later.
      *
      * @throws IllegalArgumentException if a mistake prevents all transfers of a group that starts with the plugin for the first time.
      *     For a group that has run before or has only one member, the mistake is logged as an error
@@ -415,6 +425,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * <p>{@link #build()} adds the settings to the parameters, which must have no {@code TlsConf}. All members must make this call, or
          * none. Each {@code RaftClient} of the server, for any group, then needs the same parameters or those of {@link #tlsParameters}.
          * Registers a security provider in the last place, which changes no default of the process.
+         *
+         * <p>Ratis's shell cannot use these keys, so change the members with such a client.
          */
         public Builder tlsFromSecret() {
             hasSecretTls = true;
@@ -491,6 +503,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * <p>For later changes of members, call {@link #followMembers}. Otherwise call {@link MemberChange#add} after you have added a member
          * to your group, and {@link MemberChange#remove} before you stop one for good. Each member reports a difference in its status.
          *
+         * <p>A voter counts for that majority only after it has received the log. If only two of three voters have the
+         * log and one of them loses its disk, no leader is elected, and the files need a recovery.
+         *
          * @throws IllegalArgumentException if {@code own} has a manifest
          */
         public Builder addGroupBeside(GroupSettings own) {
@@ -505,6 +520,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
         /**
          * Lets each file group of {@link #addGroupBeside} follow the voters and listeners of your group, with the safe steps of {@link
          * MemberChange}. Make this call on every member. Keep a removed server running until {@link ReplicatedGroup#awaitRemoved} returns.
+         *
+         * <p>The leader of the file group makes one change at a time, and adds voters before it removes any. It also
+         * undoes a forced change that contradicts your group. A leader that lacks this call makes no changes.
          */
         public Builder followMembers() {
             followsMembers = true;
@@ -514,6 +532,11 @@ public final class FileReplicationPlugin implements AutoCloseable {
         /**
          * Adds a group that has only files, and the plugin's state machine. For the id of your own group, use {@link #addGroupBeside} or
          * {@link GroupSettings#withManifest}.
+         *
+         * <p>If you pass the id of your own group, {@link #build()} fails before it writes anything. On a new member or
+         * in a new group, the plugin notices this mistake only at your first log entry, and stops or rejects the entry.
+         * Before you correct the id, move the storage root away. In a new group, also move the Raft directory away,
+         * because its log has the plugin's entries.
          */
         public Builder addGroup(GroupSettings group) {
             groups.add(Objects.requireNonNull(group, "group"));
@@ -532,6 +555,29 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * <p>If the application switches that setting off itself, each state machine that implements {@code
          * notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning. The file groups of
          * such an application do not need this call: the plugin always ships their snapshots if the setting is off.
+         *
+         * <p><b>Files:</b> the plugin looks for a relative path in the snapshot directory, and in a subdirectory that
+         * is named after the term and the index, such as {@code 3_120}. If both have the files, it logs this and does
+         * not offer the snapshot. If you name the MD5 of a file, or write a {@code .md5} file beside it, the receiver
+         * gets a {@code .md5} file too.
+         *
+         * <p><b>Directories:</b> if a state machine declares {@code getSnapshotDir()}, the plugin keeps its links and
+         * downloads in the first of these places that is on the same file system: {@code .filereplication-GROUP} in
+         * {@code getTmpDir()}, {@code .filereplication} in the Raft directory, or {@code .filereplication-GROUP} beside
+         * the snapshot directory. Do not delete them while the server runs.
+         *
+         * <p><b>Installation:</b> if a state machine has no {@code pause()}, the plugin waits up to 5 minutes for its
+         * unfinished transactions, and then reloads it. Queries may arrive at any time. Installed files are separate
+         * even if their contents are equal, so a state machine may move them elsewhere and write into them, provided
+         * that it leaves copies behind as the snapshot.
+         *
+         * <p>An installation replaces the snapshot directory, as in Ratis. If a top-level name does not resemble the
+         * snapshot's names, the plugin logs it and moves the file to {@code .filereplication/other-files}. The next
+         * installation that finds such files replaces that directory.
+         *
+         * <p><b>Purging</b> pauses on all members during a download. It resumes when the receiver has caught up, 30 s
+         * after its last request, or after an hour without progress. Until then, {@code snapshot create} writes a
+         * snapshot, but reports the older index up to which the log may be purged.
          */
         public Builder shipSnapshots() {
             shipsSnapshots = true;

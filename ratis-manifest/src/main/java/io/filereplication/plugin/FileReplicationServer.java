@@ -194,6 +194,7 @@ public final class FileReplicationServer implements AutoCloseable {
          * <pre>
          *   secret            the secret that all members share; you create it
          *   files/            the files beside the group in setGroup
+         *   group-UUID        an empty file that names that group
          *   control.socket    for the commands of fr; see ReplicatedGroup.openControlSocket
          *   groups/UUID/      files/ and control.socket of each further group
          * </pre>

@@ -78,7 +78,14 @@ public record GroupSettings(
         return new GroupSettings(group, storageRoot, filter, events, made, addresses, copies, manifest);
     }
 
-    /** Returns a copy with these addresses of members, which take precedence over those in the group's configuration. Use this when members have moved. */
+    /**
+     * Returns a copy with these addresses of members, which take precedence over those in the group's configuration.
+     * Use this when members have moved.
+     *
+     * <p>A file group follows the ids and roles of the application's group, but not its Raft addresses or priorities,
+     * because Ratis does not store a change of an address alone. Servers that you add after a move need this call too,
+     * until a change of members has stored the new address.
+     */
     public GroupSettings withAddresses(Collection<RaftPeer> members) {
         return new GroupSettings(group, storageRoot, filter, events, resolver, members, copies, manifest);
     }
@@ -95,6 +102,10 @@ public record GroupSettings(
      * Returns a copy that uses a manifest inside the application's own state machine. That state machine has three
      * duties: it passes the manifest the log entries that {@link io.filereplication.manifest.LogEntries#isEntry}
      * recognizes, writes the manifest into its snapshot, and handles stale reads with {@link ReplicatedGroup#answer}.
+     *
+     * <p>The plugin transfers the leadership of such a group only if the leader's manifest has stopped, so transfer it
+     * yourself before a planned stop. The metrics {@code snapshot_index}, {@code snapshot_installed_index} and {@code
+     * snapshot_failures} do not cover the snapshots that the application writes.
      */
     public GroupSettings withManifest(Manifest own) {
         return new GroupSettings(

@@ -60,6 +60,10 @@ import org.jspecify.annotations.Nullable;
  * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes these steps by itself. It
  * rejects a change that contradicts that group, unless the change is forced.
  *
+ * <p>A voter whose filter excludes a file does not count as a copy. If the filters allow a file on fewer than half of
+ * the voters, you need {@link #force} to remove a voter that has it, and a new voter is added only when all others are
+ * caught up.
+ *
  * <p><b>Threads:</b> works on every member, leader or not. {@link #add} and {@link #remove} block, so a {@link
  * io.filereplication.ManifestListener} must not call them. Not thread-safe: each thread begins its own change.
  *

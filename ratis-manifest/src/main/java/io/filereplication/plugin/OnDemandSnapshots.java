@@ -23,6 +23,13 @@ import org.apache.ratis.util.function.CheckedSupplier;
  * <p>When this member needs a snapshot, the plugin holds the leader's notification back, orders a checkpoint from another member, and
  * downloads it. {@link FileReplicationPlugin#snapshotDownload} has the progress.
  *
+ * <p>A follower writes the checkpoint if possible, or the leader if the receiver is being added to the group. If that
+ * member fails, another one takes over. All members that need a snapshot at that time share the checkpoint. It is
+ * deleted when the last one has finished, or 30 s after the last request.
+ *
+ * <p>During a download, Ratis calls {@code takeSnapshot()} after each batch of entries and logs a line each time. Your
+ * {@code flush} runs only as often as before.
+ *
  * <p>Thread-safe.
  */
 public final class OnDemandSnapshots implements Closeable {

@@ -106,6 +106,10 @@ public final class ReplicatedGroup {
     /**
      * Lets a manifest inside your state machine write its first log entry, although some members have not confirmed that they have a manifest.
      * <b>A member without one gets that entry as one of yours.</b> One call on any member is enough. Never blocks.
+     *
+     * <p>Without this call, every voter and listener must confirm. In a new group, whose log had none of your entries
+     * when its leader was elected, a majority is enough. Force the entry only if the missing members will never run the
+     * old build again. You also need this call if your state machine does not pass stale reads to {@link #answer}.
      */
     public void forceFirstEntry() {
         parts.raft.participation.forceFirstEntry();
@@ -274,6 +278,9 @@ public final class ReplicatedGroup {
      * Waits until {@code server} may be switched off: it has left the application's group, and the leader of the files confirms that it has
      * left them too. Works on that server and on every other one. Changes nothing.
      *
+     * <p>Do not remove the application's group from that server earlier, because that stops its file group. If you did,
+     * add the group there again without peers.
+     *
      * @throws MemberChangeException of the kind {@code TIMED_OUT}, with the reason why the server must keep running
      * @throws IllegalStateException unless the files are beside a group of the application
      */
@@ -285,6 +292,10 @@ public final class ReplicatedGroup {
      * Lets this process bootstrap the file group, although its server first started without peers. Call this on one voter, and only if
      * the application's group has never had files: otherwise a second, empty group begins. Has no effect if this server knows of a
      * file group. Never blocks.
+     *
+     * <p>Such a server never bootstraps by itself, because former members may have the files. Neither does a new server
+     * if at least half of the voters in its {@code RaftGroup} have left. You need this call only if all voters are such
+     * servers.
      *
      * @throws IllegalStateException unless the files are beside a group of the application
      */

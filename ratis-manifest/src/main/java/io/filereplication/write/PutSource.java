@@ -8,12 +8,12 @@ import java.nio.channels.SeekableByteChannel;
 import java.nio.file.Path;
 
 /**
- * The bytes of a put, and the check that no other program changed them while they were read.
+ * The bytes of a put, and the check that their source's metadata stayed the same while they were read.
  *
  * @param sizeHint 0 if the size is unknown
  */
 public record PutSource(ReadableByteChannel channel, long sizeHint, Check check) {
-    /** Throws if the source has changed since the first of the {@code copied} bytes was read. */
+    /** Throws if the source's metadata has changed since the first of the {@code copied} bytes was read. */
     @FunctionalInterface
     public interface Check {
         void requireUnchanged(long copied) throws IOException, StorageException;

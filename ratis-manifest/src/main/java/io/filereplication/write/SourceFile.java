@@ -30,7 +30,7 @@ public record SourceFile(Path path, String identity, long sizeBytes) {
      * Call this after the last byte was read. A deleted file is not an error: an open file keeps its bytes, and there is nothing left that
      * could be put again.
      *
-     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the file was truncated, extended, overwritten or replaced
+     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the {@link #identity} or the length differs
      */
     public void requireUnchanged(long bytesRead) throws IOException, StorageException {
         if (identity.isEmpty()) {

@@ -127,6 +127,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * Opens the directory {@code root}, and creates a puller that keeps the files of {@code manifest} there. Add the puller to the listeners
      * of the manifest, and then call {@link #start()}. Closing the puller releases the directory, and does not close {@code fetcher}.
      *
+     * <p>The directory has its own trash with the default limits. If the directory is newer than the manifest or
+     * belongs to another history, for example after a recovery of the group, the puller stops removing files, and
+     * {@link #problem()} says why. Such a puller cannot accept the manifest, so open it on a new directory.
+     *
      * @param config needs a {@link PullerConfig#group}
      * @param events hears of the published and removed files, or is {@link FileEvents#NONE}
      * @throws StorageException if the directory is not usable, is in use, or has the files of another group
