@@ -1,7 +1,8 @@
 package io.filereplication.plugin;
 
+import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
-import io.filereplication.plugin.MemberChange.Members;
+import io.filereplication.membership.GroupMembers;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Deadline;
 import java.io.IOException;
@@ -39,11 +40,12 @@ final class CommittedMembers {
     private static final Duration COMMIT_INTERVAL = Duration.ofMillis(100);
 
     private final GroupContext context;
+    private final AdminClient admin;
     private final RaftGroupId group;
     private final UnaryOperator<RaftPeer> where;
     private volatile @Nullable Found found;
     /** The members according to the last server that replied without being the leader. */
-    private volatile Members reported = Members.of((RaftConfiguration) null);
+    private volatile GroupMembers reported = GroupMembers.of((RaftConfiguration) null);
     /** Looking it up blocks while the server adds the group, and the thread that adds it may read the status. */
     private volatile RaftServer.@Nullable Division division;
 
@@ -52,30 +54,31 @@ final class CommittedMembers {
 
     /** {@code own} is this server's configuration at that time. */
     private record Found(
-            Members members,
+            GroupMembers members,
             @Nullable RaftPeerId leader,
             @Nullable RaftConfiguration own) {}
 
     /** {@code where} returns a peer with the addresses that this node uses for it. */
     CommittedMembers(GroupContext context, RaftGroupId group, UnaryOperator<RaftPeer> where) {
         this.context = context;
+        this.admin = context.node().admin;
         this.group = group;
         this.where = where;
     }
 
     /** The members that were found last, and until then those of this server's configuration, or of another's if this server is new. Never blocks. */
-    Members last() {
+    GroupMembers last() {
         Found last = found;
-        Members known = last == null ? Members.of(own()) : last.members();
+        GroupMembers known = last == null ? GroupMembers.of(own()) : last.members();
         return known.voters().isEmpty() ? reported : known;
     }
 
     /** Like {@link #last}, but shows a change as soon as this server's log has it. */
     @SuppressWarnings("ReferenceEquality") // Each change makes a new object.
-    Members newest() {
+    GroupMembers newest() {
         Found last = found;
         RaftConfiguration own = own();
-        return last == null || (own != null && own != last.own()) ? Members.of(own) : last.members();
+        return last == null || (own != null && own != last.own()) ? GroupMembers.of(own) : last.members();
     }
 
     private @Nullable RaftConfiguration own() {
@@ -90,11 +93,11 @@ final class CommittedMembers {
     }
 
     /** Updates {@link #last}, without a request if possible, and less often while no leader is found. See {@link #request}. */
-    void refresh(Members others) throws InterruptedException {
+    void refresh(GroupMembers others) throws InterruptedException {
         RaftServer.Division served = lookUp();
         RaftConfiguration own = own();
         if (served != null && own != null && isSettled(served, own)) {
-            found = new Found(Members.of(own), served.getInfo().getLeaderId(), own);
+            found = new Found(GroupMembers.of(own), served.getInfo().getLeaderId(), own);
             pause = Duration.ZERO;
         } else if (pause.isZero() || context.scheduler().nanoTime() - searchedNanos >= pause.toNanos()) {
             pause = request(others).isPresent() ? Duration.ZERO : WITHOUT_LEADER.after(pause);
@@ -120,7 +123,7 @@ final class CommittedMembers {
      *
      * @param others servers that may know the leader, if the members that this server knows are gone
      */
-    Optional<Members> request(Members others) throws InterruptedException {
+    Optional<GroupMembers> request(GroupMembers others) throws InterruptedException {
         RaftServer.Division served = lookUp();
         boolean leads =
                 served != null && served.getInfo().isAlive() && served.getInfo().isLeader();
@@ -138,8 +141,8 @@ final class CommittedMembers {
                 continue; // Ratis would log a stack trace if it has closed the group
             }
             try {
-                GroupInfoReply info = RatisGroup.info(context.node(), group, candidate);
-                Members members = Members.of(info);
+                GroupInfoReply info = admin.info(group, candidate);
+                GroupMembers members = GroupMembers.of(info);
                 if (!info.getRoleInfoProto().hasLeaderInfo()) {
                     reported = members.voters().isEmpty() ? reported : members;
                     members.voters().stream()
@@ -167,7 +170,7 @@ final class CommittedMembers {
                 return true;
             }
             context.scheduler().sleep(COMMIT_INTERVAL);
-            info = RatisGroup.info(context.node(), group, leader);
+            info = admin.info(group, leader);
         }
         return false;
     }

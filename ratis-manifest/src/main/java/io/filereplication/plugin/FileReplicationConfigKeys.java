@@ -5,15 +5,16 @@ import static org.apache.ratis.conf.ConfUtils.setInt;
 import static org.apache.ratis.conf.ConfUtils.setSizeInBytes;
 import static org.apache.ratis.conf.ConfUtils.setTimeDuration;
 
+import io.filereplication.PrefixDigests;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.setup.EffectiveValue;
+import io.filereplication.setup.RecommendedSettings;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.store.Store;
 import io.filereplication.trash.TrashLimits;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
@@ -79,17 +80,7 @@ public interface FileReplicationConfigKeys {
      * text is an {@link IllegalArgumentException}. That includes {@code 1.500MB}, because its point could separate thousands.
      */
     static SizeInBytes parseSize(String text) {
-        Matcher size =
-                Pattern.compile("(?i)(\\d+)(\\.\\d\\d?)?\\h*([kmgtpe])i?b?").matcher(text.strip());
-        if (text.chars().noneMatch(Character::isDigit)) {
-            throw new IllegalArgumentException("'" + text + "' has no digits");
-        }
-        SizeInBytes whole = SizeInBytes.valueOf(size.matches() ? size.group(1) + size.group(3) + "B" : text);
-        if (!size.matches() || size.group(2) == null) {
-            return whole;
-        }
-        long unit = SizeInBytes.valueOf("1" + size.group(3)).getSize();
-        return SizeInBytes.valueOf(whole.getSize() + (long) (Double.parseDouble(size.group(2)) * unit));
+        return EffectiveValue.parseSize(text);
     }
 
     interface Put {
@@ -359,7 +350,7 @@ public interface FileReplicationConfigKeys {
         OptionalLong OUT_DEFAULT = OptionalLong.empty();
 
         static OptionalLong out(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.bandwidth(properties, OUT_KEY, log);
+            return limit(properties, OUT_KEY, log);
         }
 
         static void setOut(RaftProperties properties, SizeInBytes value) {
@@ -372,7 +363,7 @@ public interface FileReplicationConfigKeys {
         OptionalLong OUT_PER_PEER_DEFAULT = OptionalLong.empty();
 
         static OptionalLong outPerPeer(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.bandwidth(properties, OUT_PER_PEER_KEY, log);
+            return limit(properties, OUT_PER_PEER_KEY, log);
         }
 
         static void setOutPerPeer(RaftProperties properties, SizeInBytes value) {
@@ -385,7 +376,7 @@ public interface FileReplicationConfigKeys {
         OptionalLong IN_DEFAULT = OptionalLong.empty();
 
         static OptionalLong in(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.bandwidth(properties, IN_KEY, log);
+            return limit(properties, IN_KEY, log);
         }
 
         static void setIn(RaftProperties properties, SizeInBytes value) {
@@ -398,11 +389,20 @@ public interface FileReplicationConfigKeys {
         OptionalLong IN_PER_PEER_DEFAULT = OptionalLong.empty();
 
         static OptionalLong inPerPeer(RaftProperties properties, Consumer<String> log) {
-            return EffectiveValue.bandwidth(properties, IN_PER_PEER_KEY, log);
+            return limit(properties, IN_PER_PEER_KEY, log);
         }
 
         static void setInPerPeer(RaftProperties properties, SizeInBytes value) {
             setSizeInBytes(properties::set, IN_PER_PEER_KEY, value);
+        }
+
+        /** Reads a limit in bytes per second, which lets a chunk through before a fetch fails. An absent value means no limit. */
+        private static OptionalLong limit(RaftProperties properties, String key, Consumer<String> log) {
+            TimeDuration timeout = properties.getTimeDuration(
+                    Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, TimeUnit.SECONDS);
+            long seconds = Math.max(1, timeout.toLong(TimeUnit.SECONDS));
+            String tooSmall = "but 1 MiB must pass within " + Fetch.PROGRESS_TIMEOUT_KEY + ", " + seconds + " s";
+            return EffectiveValue.optionalSize(properties, key, PrefixDigests.CHUNK_BYTES / seconds + 1, tooSmall, log);
         }
     }
 }

@@ -15,6 +15,7 @@ import io.filereplication.recovery.Survivor;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.setup.PeerAddresses;
 import io.filereplication.setup.RaftDirectories;
+import io.filereplication.setup.RatisVersion;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;

@@ -14,7 +14,10 @@ import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.setup.EarlierStarts;
 import io.filereplication.setup.Hooks;
+import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.PeerAddresses;
+import io.filereplication.setup.PeerDiscovery;
+import io.filereplication.setup.RatisVersion;
 import io.filereplication.setup.Rules;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.setup.ServerSettings;
@@ -680,7 +683,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 interceptors.addAll(onDemand.gates());
             }
             interceptors.add(mismatch);
-            interceptors.add(new PeerDiscovery(groups, addresses));
+            interceptors.add(new PeerDiscovery(
+                    groups.server, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
             interceptors.add(new HistoryGuard(groups::participation));
             return interceptors;
         }

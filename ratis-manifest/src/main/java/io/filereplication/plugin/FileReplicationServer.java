@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.FileReplication;
+import io.filereplication.setup.RatisVersion;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;

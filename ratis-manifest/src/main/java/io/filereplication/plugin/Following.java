@@ -5,8 +5,8 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
+import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.LogIdentity;
-import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
@@ -92,7 +92,7 @@ final class Following {
                 follows ? detail : "Change the members of the file group (changeMembers)");
     }
 
-    static Optional<Problem> difference(Members wanted, Members present, String wayOut) {
+    static Optional<Problem> difference(GroupMembers wanted, GroupMembers present, String wayOut) {
         List<NodeId> missing = ids(wanted.lackingIn(present));
         List<NodeId> keep = ids(present.notIn(wanted));
         if (wanted.voters().isEmpty() || present.voters().isEmpty() || (missing.isEmpty() && keep.isEmpty())) {
@@ -115,8 +115,8 @@ final class Following {
     }
 
     /** The members that the file group follows; the last known ones while the application has no leader. Empty if it does not follow. Blocks. */
-    Optional<Members> followed() throws InterruptedException {
-        Members members = follows ? application.request(files.last()).orElseGet(application::last) : null;
+    Optional<GroupMembers> followed() throws InterruptedException {
+        GroupMembers members = follows ? application.request(files.last()).orElseGet(application::last) : null;
         return Optional.ofNullable(members).filter(known -> !known.voters().isEmpty());
     }
 
@@ -125,7 +125,7 @@ final class Following {
         Deadline deadline = new Deadline(time, timeout);
         while (true) {
             application.refresh(files.last());
-            Optional<Members> present = files.request(application.newest());
+            Optional<GroupMembers> present = files.request(application.newest());
             String reason;
             if (application.newest().find(server) != null) {
                 reason = "It is a member of the application's group: remove it there";
@@ -168,13 +168,13 @@ final class Following {
 
     /** Makes the next change. Returns the reasons why members cannot be changed, or an empty string. */
     private String step() throws InterruptedException {
-        Members wanted = application.request(files.last()).orElse(null);
+        GroupMembers wanted = application.request(files.last()).orElse(null);
         if (wanted == null) {
             return "No leader of the application's group confirms its members: start the servers that are down";
         }
         List<String> reasons = new ArrayList<>();
         try (MemberChange.Group group = groups.get()) {
-            Members present = group.members();
+            GroupMembers present = group.members();
             for (RaftPeer peer : plan(wanted, present, RaftIds.peerId(context.self()))) {
                 try {
                     change(group, wanted, present, where.apply(peer));
@@ -193,7 +193,7 @@ final class Following {
      * Returns the members whose change may come next, in order. No voter goes while another one is missing. The leader goes last, because
      * that costs an election.
      */
-    static List<RaftPeer> plan(Members wanted, Members present, RaftPeerId leader) {
+    static List<RaftPeer> plan(GroupMembers wanted, GroupMembers present, RaftPeerId leader) {
         boolean lacksVoter = !present.voters().containsAll(wanted.voters());
         return Stream.concat(wanted.lackingIn(present).stream(), present.notIn(wanted).stream())
                 .filter(peer -> !lacksVoter || !present.voters().contains(peer))
@@ -202,7 +202,7 @@ final class Following {
     }
 
     /** Gives {@code peer} the role that it has in {@code wanted}, or removes it. */
-    private void change(MemberChange.Group group, Members wanted, Members present, RaftPeer peer)
+    private void change(MemberChange.Group group, GroupMembers wanted, GroupMembers present, RaftPeer peer)
             throws IOException, InterruptedException {
         boolean leaves = wanted.find(peer.getId()) == null;
         if (!leaves && RaftIds.nodeId(peer).equals(context.self())) {
@@ -229,7 +229,7 @@ final class Following {
     }
 
     /** Ends the step if this node no longer leads, or if one of the groups has changed. */
-    private void onWaiting(Members wanted, Members present, String reason) {
+    private void onWaiting(GroupMembers wanted, GroupMembers present, String reason) {
         obstacle = reason;
         try {
             refresh();

@@ -3,11 +3,13 @@ package io.filereplication.plugin;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.StorageException;
+import io.filereplication.client.AdminClient;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
-import io.filereplication.plugin.MemberChange.Members;
+import io.filereplication.membership.GroupMembers;
+import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.RaftDirectories;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Scheduler;
@@ -82,6 +84,7 @@ final class GroupBeside {
     private final RaftGroupId ofApplication;
     private final RaftGroupId id;
     private final GroupContext context;
+    private final SharedParts node;
     private final UnaryOperator<RaftPeer> where;
     /** True once Ratis has initialized the state machine, which it cannot do twice. */
     private final BooleanSupplier wasServed;
@@ -136,6 +139,7 @@ final class GroupBeside {
         this.ofApplication = ofApplication;
         this.id = context.settings().group();
         this.context = context;
+        this.node = context.node();
         this.time = context.newScheduler("beside", 1);
         this.removal = new GroupRemoval(ofApplication, context);
         isFirstStart = !hasMembers(ofApplication);
@@ -153,12 +157,12 @@ final class GroupBeside {
 
     /** Returns true if Ratis has stored a configuration of the group. */
     private boolean hasMembers(RaftGroupId group) {
-        return RaftDirectories.of(context.node().properties, group).stream()
+        return RaftDirectories.of(node.properties, group).stream()
                 .anyMatch(directory -> Files.exists(directory.resolve(CONFIGURATION)));
     }
 
     private List<Path> joinedMarkers() {
-        return RaftDirectories.of(context.node().properties, id).stream()
+        return RaftDirectories.of(node.properties, id).stream()
                 .map(directory -> directory.resolveSibling(directory.getFileName() + JOINED))
                 .toList();
     }
@@ -329,9 +333,9 @@ final class GroupBeside {
         if (!isCurrent(own, configuration)) {
             return new Decision.Wait("until that group has a leader, and this node is its member");
         }
-        AddressBook addresses = AddressBook.in(context.node().parameters);
+        AddressBook addresses = AddressBook.in(node.parameters);
         List<RaftPeer> members = new ArrayList<>();
-        for (RaftPeer member : Members.of(configuration).all()) {
+        for (RaftPeer member : GroupMembers.of(configuration).all()) {
             // A configuration that is older than the plugin has no data stream addresses.
             RaftPeer named = where.apply(member);
             String address = addresses.addressOf(named);
@@ -350,7 +354,7 @@ final class GroupBeside {
                 replies.put(member.getId(), request(member));
             }
         }
-        if (RaftDirectories.of(context.node().properties, id).stream()
+        if (RaftDirectories.of(node.properties, id).stream()
                 .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
             replies.put(self, new Reply.Established(List.of()));
         }
@@ -450,13 +454,13 @@ final class GroupBeside {
     private Reply request(RaftPeer voter) {
         GroupInfoReply info;
         try {
-            info = RatisGroup.info(context.node(), id, voter);
+            info = node.admin.info(id, voter);
         } catch (GroupMismatchException e) {
             return hasDataStream(voter) ? new Reply.Absent() : new Reply.WithoutPlugin();
         } catch (IOException | RuntimeException e) {
-            return new Reply.Silent(RatisGroup.rootCause(e));
+            return new Reply.Silent(AdminClient.rootCause(e));
         }
-        Members members = Members.of(info);
+        GroupMembers members = GroupMembers.of(info);
         if (mayHaveCommits(info.getLogInfoProto())) {
             return new Reply.Established(members.all());
         }
@@ -470,7 +474,7 @@ final class GroupBeside {
 
     private boolean hasDataStream(RaftPeer voter) {
         try {
-            RatisGroup.probe(RatisGroup.dataStreamAddress(context.node(), voter));
+            AdminClient.probe(node.dataStreamAddress(voter));
             return true;
         } catch (IOException | IllegalArgumentException e) {
             LOG.debug("{} has no data stream", voter, e);
@@ -479,8 +483,8 @@ final class GroupBeside {
     }
 
     private void add(RaftServer server, List<RaftPeer> members) throws IOException {
-        unhide(id, context.node().properties);
-        if (RaftDirectories.of(context.node().properties, id).stream().noneMatch(Files::exists)) {
+        unhide(id, node.properties);
+        if (RaftDirectories.of(node.properties, id).stream().noneMatch(Files::exists)) {
             // Ratis chooses none of several storage directories. On one disk, neither log can be missing alone.
             File own = server.getDivision(ofApplication)
                     .getRaftStorage()

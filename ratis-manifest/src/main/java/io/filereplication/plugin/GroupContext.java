@@ -5,6 +5,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
+import io.filereplication.setup.LocalServer;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import java.security.SecureRandom;

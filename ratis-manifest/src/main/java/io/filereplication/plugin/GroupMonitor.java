@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles;

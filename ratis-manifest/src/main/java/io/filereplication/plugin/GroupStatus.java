@@ -12,6 +12,7 @@ import io.filereplication.metrics.PullLatencies;
 import io.filereplication.metrics.Reading;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
 import io.filereplication.pull.Puller;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.status.LocalStatus;
 import io.filereplication.status.Members;
 import io.filereplication.status.NodeHealth;

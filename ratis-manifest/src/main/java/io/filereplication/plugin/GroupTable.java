@@ -9,6 +9,7 @@ import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.recovery.Survivor;
 import io.filereplication.setup.GroupStorage;
+import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.RaftDirectories;
 import io.filereplication.setup.Rules;
 import io.filereplication.time.Scheduler;
@@ -247,6 +248,11 @@ final class GroupTable {
     synchronized @Nullable GroupParts find(RaftGroupId id) {
         ReplicatedGroup group = open.get(id);
         return group == null ? null : group.parts();
+    }
+
+    /** Empty unless the file group {@code id} is open, and beside a group of the application. */
+    Optional<GroupBeside> beside(RaftGroupId id) {
+        return Optional.ofNullable(find(id)).map(parts -> parts.raft).flatMap(GroupRaft::beside);
     }
 
     /** Decides about the group's Raft RPCs; null for another group. */

@@ -5,6 +5,8 @@ import io.filereplication.Problem.Code;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
+import io.filereplication.membership.FilteredCopies;
+import io.filereplication.membership.GroupMembers;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.setup.PeerAddresses;
 import io.filereplication.stream.AddressBook;
@@ -12,7 +14,6 @@ import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -25,14 +26,9 @@ import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
-import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
-import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
-import org.apache.ratis.server.RaftConfiguration;
-import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -97,10 +93,10 @@ public final class MemberChange {
     /** The group whose members change. */
     interface Group extends FilteredCopies.Source, AutoCloseable {
         /** The current members; without voters if this node is in no group. */
-        Members members();
+        GroupMembers members();
 
         /** The members of the application's group, if this group follows them and they are known. */
-        default Optional<Members> followed() throws InterruptedException {
+        default Optional<GroupMembers> followed() throws InterruptedException {
             return Optional.empty();
         }
 
@@ -132,122 +128,11 @@ public final class MemberChange {
         Map<NodeId, String> lacking(long index) throws InterruptedException;
 
         /** Submits the configuration {@code next} to Raft. Fails if the current members are not {@code present}. */
-        void set(Members present, Members next) throws IOException;
+        void set(GroupMembers present, GroupMembers next) throws IOException;
 
         /** Closes connections. The group can be used again. */
         @Override
         void close();
-    }
-
-    /** Voters and listeners of a group. */
-    record Members(List<RaftPeer> voters, List<RaftPeer> listeners) {
-        /** The new side of a configuration; no members for null. */
-        static Members of(@Nullable RaftConfiguration configuration) {
-            return configuration == null
-                    ? new Members(List.of(), List.of())
-                    : of(configuration.getCurrentPeers(), configuration.getCurrentPeers(RaftPeerRole.LISTENER));
-        }
-
-        static Members of(GroupInfoReply info) {
-            RaftConfigurationProto configuration = info.getConf().orElseGet(RaftConfigurationProto::getDefaultInstance);
-            return of(
-                    ProtoUtils.toRaftPeers(configuration.getPeersList()),
-                    ProtoUtils.toRaftPeers(configuration.getListenersList()));
-        }
-
-        /** In a configuration, the list decides on the role of a peer. Everywhere else, its startup role does. */
-        private static Members of(Collection<RaftPeer> voters, Collection<RaftPeer> listeners) {
-            return new Members(withRole(voters, RaftPeerRole.FOLLOWER), withRole(listeners, RaftPeerRole.LISTENER));
-        }
-
-        private static List<RaftPeer> withRole(Collection<RaftPeer> peers, RaftPeerRole role) {
-            return peers.stream()
-                    .map(peer -> RaftPeer.newBuilder(peer).setStartupRole(role).build())
-                    .toList();
-        }
-
-        @Nullable
-        RaftPeer find(RaftPeerId id) {
-            return all().stream()
-                    .filter(peer -> peer.getId().equals(id))
-                    .findAny()
-                    .orElse(null);
-        }
-
-        List<RaftPeer> all() {
-            return Stream.concat(voters.stream(), listeners.stream()).toList();
-        }
-
-        /** The members that {@code other} does not have in any role. */
-        List<RaftPeer> notIn(Members other) {
-            return except(all(), other.all()).toList();
-        }
-
-        /** The members that {@code other} does not have in the same role, voters first. */
-        List<RaftPeer> lackingIn(Members other) {
-            return Stream.concat(except(voters, other.voters), except(listeners, other.listeners))
-                    .toList();
-        }
-
-        boolean isSame(Members other) {
-            return lackingIn(other).isEmpty() && other.lackingIn(this).isEmpty();
-        }
-
-        /** The voters that are no voters of {@code other}. */
-        List<RaftPeer> votersNotIn(Members other) {
-            return except(voters, other.voters).toList();
-        }
-
-        /** The voters that are voters of {@code other} too. */
-        List<NodeId> votersAlsoIn(Members other) {
-            return voters.stream()
-                    .filter(other.voters::contains)
-                    .map(RaftIds::nodeId)
-                    .toList();
-        }
-
-        /** Ratis compares peers by their ids. */
-        private static Stream<RaftPeer> except(List<RaftPeer> peers, List<RaftPeer> others) {
-            return peers.stream().filter(peer -> !others.contains(peer));
-        }
-
-        /** The number of copies with which a file survives the loss of any minority of the voters. */
-        int neededCopies() {
-            return (voters.size() + 1) / 2;
-        }
-
-        Members with(RaftPeer joining) {
-            if (find(joining.getId()) != null) {
-                return this;
-            }
-            return RaftIds.isListener(joining)
-                    ? new Members(voters, with(joining, listeners))
-                    : new Members(with(joining, voters), listeners);
-        }
-
-        private static List<RaftPeer> with(RaftPeer joining, List<RaftPeer> peers) {
-            return Stream.concat(peers.stream(), Stream.of(joining)).toList();
-        }
-
-        Members without(RaftPeerId id) {
-            return new Members(without(id, voters), without(id, listeners));
-        }
-
-        /** With {@code joining} in place of the members at its address. */
-        Members withInPlace(RaftPeer joining) {
-            Members next = this;
-            for (RaftPeer peer : all()) {
-                if (peer.getAddress().equals(joining.getAddress())
-                        && !peer.getId().equals(joining.getId())) {
-                    next = next.without(peer.getId());
-                }
-            }
-            return next.with(joining);
-        }
-
-        private static List<RaftPeer> without(RaftPeerId id, List<RaftPeer> peers) {
-            return peers.stream().filter(peer -> !peer.getId().equals(id)).toList();
-        }
     }
 
     /**
@@ -294,7 +179,7 @@ public final class MemberChange {
         return add(joining, members -> members.withInPlace(joining), timeout);
     }
 
-    private List<RaftPeer> add(RaftPeer joining, UnaryOperator<Members> wanted, Duration timeout)
+    private List<RaftPeer> add(RaftPeer joining, UnaryOperator<GroupMembers> wanted, Duration timeout)
             throws MemberChangeException, InterruptedException {
         // The data stream address is optional.
         PeerAddresses.requireComplete(
@@ -306,7 +191,7 @@ public final class MemberChange {
         String name = joining.getId() + " at " + joining.getAddress();
         Deadline deadline = new Deadline(time, timeout);
         try (group) {
-            Members now = members();
+            GroupMembers now = members();
             rejectIfFollowing(
                     followed ->
                             !(RaftIds.isListener(joining) ? followed.listeners() : followed.voters()).contains(joining),
@@ -358,12 +243,12 @@ public final class MemberChange {
     }
 
     /** Makes the change of {@code member} that the application's group has made. */
-    void follow(RaftPeerId member, UnaryOperator<Members> wanted, Duration timeout)
+    void follow(RaftPeerId member, UnaryOperator<GroupMembers> wanted, Duration timeout)
             throws MemberChangeException, InterruptedException {
         new Attempt(member + " was not changed", new Deadline(time, timeout)).change(wanted);
     }
 
-    private void rejectIfFollowing(Predicate<Members> isContradicted, RaftPeerId member)
+    private void rejectIfFollowing(Predicate<GroupMembers> isContradicted, RaftPeerId member)
             throws MemberChangeException, InterruptedException {
         if (!isForced && group.followed().filter(isContradicted).isPresent()) {
             throw new MemberChangeException(
@@ -373,8 +258,8 @@ public final class MemberChange {
         }
     }
 
-    private Members members() throws MemberChangeException {
-        Members members = group.members();
+    private GroupMembers members() throws MemberChangeException {
+        GroupMembers members = group.members();
         if (members.voters().isEmpty()) {
             throw new MemberChangeException(
                     Kind.NOT_READY, "This node is in no group yet: ask a member. Nothing was changed");
@@ -425,10 +310,10 @@ public final class MemberChange {
         }
 
         /** Changes the members until they are as wanted, and returns the voters. Every request has its own checks. */
-        List<RaftPeer> change(UnaryOperator<Members> wanted) throws MemberChangeException, InterruptedException {
+        List<RaftPeer> change(UnaryOperator<GroupMembers> wanted) throws MemberChangeException, InterruptedException {
             while (true) {
-                Members now = members();
-                Members next = wanted.apply(now);
+                GroupMembers now = members();
+                GroupMembers next = wanted.apply(now);
                 // Ratis itself waits until a new member has the log. So a new voter that responds counts for the
                 // quorum.
                 for (RaftPeer member : next.lackingIn(now)) {
@@ -462,7 +347,8 @@ public final class MemberChange {
          * A leader stays busy for as long as a new member waits for its snapshot, and logs a stack trace for each request
          * meanwhile. So the pause grows, but ends as soon as the members change.
          */
-        private void pauseAfter(IOException failure, Members now) throws MemberChangeException, InterruptedException {
+        private void pauseAfter(IOException failure, GroupMembers now)
+                throws MemberChangeException, InterruptedException {
             if (!(failure instanceof ReconfigurationInProgressException)) {
                 busyPause = Duration.ZERO;
             } else if (busyPause.compareTo(MAX_BUSY_PAUSE) < 0) {
@@ -478,7 +364,8 @@ public final class MemberChange {
         }
 
         /** Returns false if the checks must be repeated. The quorum is checked after the files, so that its proof is fresh. */
-        private boolean awaitSafety(Members now, Members next) throws MemberChangeException, InterruptedException {
+        private boolean awaitSafety(GroupMembers now, GroupMembers next)
+                throws MemberChangeException, InterruptedException {
             if (isForced) {
                 return awaitQuorum(now, next);
             }
@@ -491,7 +378,7 @@ public final class MemberChange {
         }
 
         /** A member with a new notice may have put a single copy until now, so the round must end again. A silent member may be lost, and is skipped. */
-        private void confirmNotices(Members now, Members next) {
+        private void confirmNotices(GroupMembers now, GroupMembers next) {
             sendNotices(now, next).forEach((member, reply) -> {
                 OptionalLong id = reply.join();
                 if (id.isPresent() && !Objects.equals(notices.put(member, id.getAsLong()), id.getAsLong())) {
@@ -500,14 +387,14 @@ public final class MemberChange {
             });
         }
 
-        private void renewNotices(Members now, Members next) {
+        private void renewNotices(GroupMembers now, GroupMembers next) {
             if (renewal.isOver()) {
                 var unused = sendNotices(now, next);
             }
         }
 
         /** A remaining voter needs no notice, because it keeps the files that it puts. */
-        private Map<NodeId, CompletableFuture<OptionalLong>> sendNotices(Members now, Members next) {
+        private Map<NodeId, CompletableFuture<OptionalLong>> sendNotices(GroupMembers now, GroupMembers next) {
             renewal = new Deadline(time, NOTICE_INTERVAL);
             List<RaftPeer> leaving = now.votersNotIn(next);
             return leaving.isEmpty()
@@ -537,7 +424,8 @@ public final class MemberChange {
         }
 
         /** Returns false if the voters have changed meanwhile. */
-        private boolean awaitFiles(Members now, Members next) throws MemberChangeException, InterruptedException {
+        private boolean awaitFiles(GroupMembers now, GroupMembers next)
+                throws MemberChangeException, InterruptedException {
             long index = write(now.voters().equals(votersOfRound) ? group::writeEntry : group::endRound, now);
             votersOfRound = now.voters();
             String reason = null;
@@ -565,7 +453,8 @@ public final class MemberChange {
             return false;
         }
 
-        private Optional<String> missingCopies(Members now, Members next, long index) throws InterruptedException {
+        private Optional<String> missingCopies(GroupMembers now, GroupMembers next, long index)
+                throws InterruptedException {
             List<NodeId> staying = next.votersAlsoIn(now);
             if (now.voters().size() == 1 && staying.size() == 1) {
                 // The only voter has nobody to fetch from. After a recovery, the joining node may bring its missing
@@ -588,7 +477,8 @@ public final class MemberChange {
         }
 
         /** Returns false if the voters have changed meanwhile. */
-        private boolean awaitQuorum(Members now, Members next) throws MemberChangeException, InterruptedException {
+        private boolean awaitQuorum(GroupMembers now, GroupMembers next)
+                throws MemberChangeException, InterruptedException {
             int quorum = next.voters().size() / 2 + 1;
             long index = write(group::writeEntry, now);
             Deadline expiry = new Deadline(time, MAX_PROOF_AGE);
@@ -633,7 +523,7 @@ public final class MemberChange {
         }
 
         /** Writes as soon as there is a leader. */
-        private long write(Write entry, Members now) throws MemberChangeException, InterruptedException {
+        private long write(Write entry, GroupMembers now) throws MemberChangeException, InterruptedException {
             IOException last = null;
             while (true) {
                 try {
@@ -650,7 +540,7 @@ public final class MemberChange {
             }
         }
 
-        private MemberChangeException notConfirmed(Members now, @Nullable IOException cause) {
+        private MemberChangeException notConfirmed(GroupMembers now, @Nullable IOException cause) {
             String reason = group.hasLeader()
                     ? " in time: the leader has not confirmed the change"
                     : ": there is no leader. Start members until a majority of the "

@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
+import io.filereplication.setup.LocalServer;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CacheEvictionFix;
 import io.filereplication.workaround.UnstartedServerFix;

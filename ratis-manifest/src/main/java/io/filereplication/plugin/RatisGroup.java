@@ -6,28 +6,26 @@ import io.filereplication.FileVersion;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
-import io.filereplication.client.ServiceAddresses;
+import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
-import io.filereplication.plugin.MemberChange.Members;
+import io.filereplication.membership.GroupMembers;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.setup.PeerDiscovery;
 import io.filereplication.status.Exclusions;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RemovalNotice;
-import io.filereplication.stream.AddressBook;
 import io.filereplication.time.Timeouts;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.StagingTimeoutFix;
 import java.io.IOException;
-import java.net.Socket;
 import java.time.Duration;
 import java.util.BitSet;
-import java.util.Collection;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -37,29 +35,17 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
-import org.apache.ratis.client.RaftClientConfigKeys;
-import org.apache.ratis.client.api.GroupManagementApi;
-import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcUtil;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.GroupInfoReply;
-import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
-import org.apache.ratis.protocol.exceptions.TimeoutIOException;
-import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
-import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
-import org.apache.ratis.util.NetUtils;
-import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -70,15 +56,12 @@ import org.slf4j.LoggerFactory;
  */
 final class RatisGroup implements MemberChange.Group {
     private static final Logger LOG = LoggerFactory.getLogger(RatisGroup.class);
-    /**
-     * Timeout of one request. If a request times out, the leader continues the change, and the next request finds it
-     * done.
-     */
-    private static final TimeDuration REQUEST_TIMEOUT = TimeDuration.valueOf(3, TimeUnit.SECONDS);
-
     private static final Duration MEMBER_TIMEOUT = Duration.ofSeconds(2);
 
     private final GroupContext context;
+    private final SharedParts node;
+    private final AdminClient admin;
+    private final RaftGroupId group;
     private final Manifest manifest;
     private final GroupRaft raft;
     private final GroupFiles files;
@@ -100,6 +83,9 @@ final class RatisGroup implements MemberChange.Group {
             @Nullable Following following) {
         this.following = following;
         this.context = context;
+        this.node = context.node();
+        this.admin = node.admin;
+        this.group = context.settings().group();
         this.manifest = manifest;
         this.raft = raft;
         this.files = files;
@@ -109,12 +95,12 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
-    public Members members() {
-        return new Members(raft.members.peers(RaftPeerRole.FOLLOWER), raft.members.peers(RaftPeerRole.LISTENER));
+    public GroupMembers members() {
+        return new GroupMembers(raft.members.peers(RaftPeerRole.FOLLOWER), raft.members.peers(RaftPeerRole.LISTENER));
     }
 
     @Override
-    public Optional<Members> followed() throws InterruptedException {
+    public Optional<GroupMembers> followed() throws InterruptedException {
         return following == null ? Optional.empty() : following.followed();
     }
 
@@ -127,16 +113,16 @@ final class RatisGroup implements MemberChange.Group {
     public void check(RaftPeer joining) throws IOException {
         String silent = joining.getAddress();
         try {
-            requireCanJoin(joining, info(context.node(), context.settings().group(), joining));
-            silent = dataStreamAddress(context.node(), joining);
-            probe(silent);
+            requireCanJoin(joining, admin.info(group, joining));
+            silent = node.dataStreamAddress(joining);
+            AdminClient.probe(silent);
         } catch (MemberChangeException e) {
             throw e;
         } catch (GroupMismatchException e) {
             if (raft.beside().isPresent()) {
                 // The node adds the file group to its server soon after it has become a member of the application's
                 // group, and knows that the file group exists.
-                PeerDiscovery.invite(context.node(), context.settings().group(), joining);
+                PeerDiscovery.invite(admin, group, joining);
                 throw new IOException(
                         silent
                                 + ": it has no file group. It needs the plugin with files beside your group, and must be a member of your own group first",
@@ -149,38 +135,9 @@ final class RatisGroup implements MemberChange.Group {
                     e);
         } catch (IOException e) {
             Optional<String> difference = TlsProbe.mayExplain(e)
-                    ? new TlsProbe(context.node().parameters, System::nanoTime).difference(joining.getAddress())
+                    ? new TlsProbe(node.parameters, System::nanoTime).difference(joining.getAddress())
                     : Optional.empty();
-            throw new IOException(silent + ": " + difference.orElseGet(() -> rootCause(e)), e);
-        }
-    }
-
-    /** Returns the named data stream address of {@code peer}, or else requests it. Blocks. */
-    static String dataStreamAddress(SharedParts node, RaftPeer peer) throws IOException {
-        String named = AddressBook.in(node.parameters).addressOf(peer);
-        return named != null ? named : PeerDiscovery.requestAddress(node, peer);
-    }
-
-    /** Returns if something listens at {@code address}. Sends nothing. */
-    static void probe(String address) throws IOException {
-        try (Socket socket = new Socket()) {
-            socket.connect(NetUtils.createSocketAddr(address), REQUEST_TIMEOUT.toIntExact(TimeUnit.MILLISECONDS));
-        }
-    }
-
-    /** Requests the state of a group on one server, which need not be a member. Blocks. */
-    static GroupInfoReply info(SharedParts node, RaftGroupId id, RaftPeer server) throws IOException {
-        // A new client each time: it resolves the name again, and its pauses do not grow after failures.
-        try (RaftClient raftClient = connect(node, id, List.of(server), null)) {
-            GroupManagementApi groups = raftClient.getGroupManagementApi(server.getId());
-            // The server would log a stack trace for each request about a group that it lacks.
-            if (!groups.list().getGroupIds().contains(id)) {
-                throw new GroupMismatchException(server.getId() + " does not serve " + id);
-            }
-            return groups.info(id);
-        } catch (StatusRuntimeException e) {
-            // Ratis 3.3.0 translates the failures of all other requests to a server, but not of this one.
-            throw GrpcUtil.unwrapException(e);
+            throw new IOException(silent + ": " + difference.orElseGet(() -> AdminClient.rootCause(e)), e);
         }
     }
 
@@ -192,7 +149,7 @@ final class RatisGroup implements MemberChange.Group {
                     "The node at " + joining.getAddress() + " is " + self + ", not " + joining.getId()
                             + ": correct the id or the address");
         }
-        if (Members.of(info).voters().equals(List.of(joining))) {
+        if (GroupMembers.of(info).voters().equals(List.of(joining))) {
             throw rejected(
                     Kind.NOT_READY,
                     Code.NOT_A_MEMBER.problem(
@@ -334,7 +291,7 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     @Override
-    public void set(Members present, Members next) throws IOException {
+    public void set(GroupMembers present, GroupMembers next) throws IOException {
         RaftClient raftClient = clientOfLeader(present);
         try {
             raftClient
@@ -354,7 +311,7 @@ final class RatisGroup implements MemberChange.Group {
             if (e instanceof ReconfigurationInProgressException && leader != null) {
                 List<RaftPeerId> members =
                         present.all().stream().map(RaftPeer::getId).toList();
-                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, properties(context.node()));
+                StagingTimeoutFix.enforce(raftClient, RaftIds.peerId(leader), members, admin.properties());
             }
             throw e;
         }
@@ -369,7 +326,7 @@ final class RatisGroup implements MemberChange.Group {
      * Returns a client for the leader that this node follows. Ratis's own search adopts the members that any server names, so a member of
      * another history would lead it away for good.
      */
-    private RaftClient clientOfLeader(Members present) {
+    private RaftClient clientOfLeader(GroupMembers present) {
         NodeId known = status.members.here().leader();
         RaftPeerId leader = present.voters().stream()
                 .filter(voter -> RaftIds.nodeId(voter).equals(known))
@@ -378,35 +335,9 @@ final class RatisGroup implements MemberChange.Group {
                 .orElse(null);
         if (client == null || (leader != null && !leader.equals(client.getLeaderId()))) {
             close();
-            client = connect(context.node(), context.settings().group(), present.voters(), leader);
+            client = admin.connect(group, present.voters(), leader);
         }
         return client;
-    }
-
-    /** Creates a client that does not retry. */
-    static RaftClient connect(
-            SharedParts node, RaftGroupId group, Collection<RaftPeer> servers, @Nullable RaftPeerId leader) {
-        return new ServiceAddresses(properties(node))
-                .newClient(node.parameters)
-                .setLeaderId(leader)
-                .setRaftGroup(RaftGroup.valueOf(group, servers))
-                .setRetryPolicy(RetryPolicies.noRetry())
-                .build();
-    }
-
-    private static RaftProperties properties(SharedParts node) {
-        RaftProperties properties = new RaftProperties(node.properties);
-        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, REQUEST_TIMEOUT);
-        return properties;
-    }
-
-    /** Returns the root cause. Ratis wraps it in a message about its number of attempts. */
-    static String rootCause(Exception failure) {
-        Throwable root = Reasons.root(failure);
-        // Ratis's message about a timeout describes its request.
-        return root instanceof TimeoutIOException || root instanceof TimeoutException
-                ? "no answer within " + REQUEST_TIMEOUT
-                : Reasons.of(root);
     }
 
     @Override

@@ -1,6 +1,6 @@
 package io.filereplication.plugin;
 
-import static io.filereplication.plugin.LocalServer.division;
+import static io.filereplication.setup.LocalServer.division;
 
 import io.filereplication.ids.RaftIds;
 import io.filereplication.setup.BuiltServer;

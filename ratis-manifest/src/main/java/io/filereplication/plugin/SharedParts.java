@@ -1,10 +1,13 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.client.AdminClient;
 import io.filereplication.client.MemberConnections;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
+import io.filereplication.setup.PeerDiscovery;
 import io.filereplication.setup.ServerPorts;
+import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.PortProbes;
 import io.filereplication.time.BandwidthLimits;
@@ -17,6 +20,7 @@ import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ServerSessions;
 import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -61,6 +65,7 @@ final class SharedParts implements AutoCloseable {
     final StaleConnectionFix staleConnections;
     final MemberConnections memberConnections;
     final DataConnections dataConnections;
+    final AdminClient admin;
 
     private final ThreadScheduler scheduler;
     private final ThreadScheduler secretsThread;
@@ -81,6 +86,7 @@ final class SharedParts implements AutoCloseable {
         this.parameters = ServerPorts.forClients(properties, parameters);
         this.settings = settings;
         this.secrets = secrets;
+        admin = new AdminClient(properties, this.parameters);
         groupThreads = new SharedThreads(self + "-groups");
         applicationThreads = new WorkerPool(self + "-callbacks");
         // These threads send keep-alives to waiting peers. A peer that does not read can block such a thread,
@@ -140,11 +146,17 @@ final class SharedParts implements AutoCloseable {
         }
     }
 
+    /** Returns the named data stream address of {@code peer}, or else requests it. Blocks. */
+    String dataStreamAddress(RaftPeer peer) throws IOException {
+        String named = AddressBook.in(parameters).addressOf(peer);
+        return named != null ? named : PeerDiscovery.requestAddress(admin, peer);
+    }
+
     /** Requests the data stream address of {@code peer} on a worker. */
     CompletableFuture<String> requestAddress(RaftPeer peer) {
         return CompletableFuture.supplyAsync(
                 () -> JavaUtils.callAsUnchecked(
-                        () -> PeerDiscovery.requestAddress(this, peer), CompletionException::new),
+                        () -> PeerDiscovery.requestAddress(admin, peer), CompletionException::new),
                 probeThreads::executeSoon);
     }
 

@@ -4,6 +4,7 @@ import io.filereplication.NodeId;
 import io.filereplication.SnapshotId;
 import io.filereplication.SnapshotOffer;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.snapshot.Histories;
 import io.filereplication.snapshot.OfferFilter;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;

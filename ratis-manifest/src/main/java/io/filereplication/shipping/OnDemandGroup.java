@@ -7,6 +7,7 @@ import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
 import io.filereplication.snapshot.CheckpointSource;
+import io.filereplication.snapshot.Histories;
 import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.snapshot.SnapshotStore;
 import io.filereplication.time.Scheduler;

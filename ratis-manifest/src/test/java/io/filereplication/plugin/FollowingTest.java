@@ -2,8 +2,7 @@ package io.filereplication.plugin;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.plugin.MemberChange.Members;
-import java.io.IOException;
+import io.filereplication.membership.GroupMembers;
 import java.util.List;
 import java.util.Map;
 import org.apache.ratis.protocol.RaftPeer;
@@ -13,8 +12,8 @@ import org.junit.jupiter.api.Test;
 /** The order of the steps and the reported difference. {@link FollowingClusterTest} has real servers. */
 class FollowingTest {
     /** Each letter is the id of a member. */
-    private static Members members(String voters, String listeners) {
-        return new Members(peers(voters), peers(listeners));
+    private static GroupMembers members(String voters, String listeners) {
+        return new GroupMembers(peers(voters), peers(listeners));
     }
 
     private static List<RaftPeer> peers(String ids) {
@@ -24,7 +23,7 @@ class FollowingTest {
                 .toList();
     }
 
-    private static List<RaftPeer> planOfA(Members wanted, Members present) {
+    private static List<RaftPeer> planOfA(GroupMembers wanted, GroupMembers present) {
         return Following.plan(wanted, present, RaftPeerId.valueOf("a"));
     }
 
@@ -48,14 +47,5 @@ class FollowingTest {
                 .isEmpty();
         assertThat(Following.difference(members("", ""), members("ab", ""), "Wait"))
                 .isEmpty();
-    }
-
-    @Test
-    void aServerThatListensOnAllInterfacesIsReachedAtItsRaftHost() throws IOException {
-        RaftPeer peer = RaftPeer.newBuilder().setId("a").setAddress("host:6001").build();
-
-        assertThat(PeerDiscovery.reachable("0.0.0.0:6002", peer)).isEqualTo("host:6002");
-        assertThat(PeerDiscovery.reachable("[0:0:0:0:0:0:0:0]:6002", peer)).isEqualTo("host:6002");
-        assertThat(PeerDiscovery.reachable("10.0.0.0:6002", peer)).isEqualTo("10.0.0.0:6002");
     }
 }

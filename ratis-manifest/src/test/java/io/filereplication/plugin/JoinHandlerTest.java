@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.membership.GroupMembers;
 import io.filereplication.membership.JoinHandler;
-import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.status.JoinReply;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
@@ -55,8 +55,8 @@ final class JoinHandlerTest {
 
     @BeforeEach
     void begin() {
-        group.members =
-                new Members(Stream.of("n1", "n2", "n3").map(id -> peer(id, id)).toList(), List.of());
+        group.members = new GroupMembers(
+                Stream.of("n1", "n2", "n3").map(id -> peer(id, id)).toList(), List.of());
     }
 
     private List<String> voters() {
@@ -162,7 +162,7 @@ final class JoinHandlerTest {
 
     @Test
     void aNodeWithoutAGroupSaysThatOnlyVotersBeginOne() {
-        group.members = new Members(List.of(), List.of());
+        group.members = new GroupMembers(List.of(), List.of());
 
         assertThat(handle(peer("n4", "n4")).state()).contains("Only voters can bootstrap a group");
     }

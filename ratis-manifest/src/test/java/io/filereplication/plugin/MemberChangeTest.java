@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.membership.GroupMembers;
 import io.filereplication.node.control.Advice;
-import io.filereplication.plugin.MemberChange.Members;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
@@ -46,13 +46,13 @@ final class MemberChangeTest {
                 .build();
     }
 
-    private static Members voters(String... ids) {
-        return new Members(Stream.of(ids).map(MemberChangeTest::peer).toList(), List.of());
+    private static GroupMembers voters(String... ids) {
+        return new GroupMembers(Stream.of(ids).map(MemberChangeTest::peer).toList(), List.of());
     }
 
     /** A group in memory. */
     static final class FakeGroup implements MemberChange.Group {
-        Members members = voters("a", "b", "c");
+        GroupMembers members = voters("a", "b", "c");
         /** The members that lack a file, with the log index of its registration. */
         final Map<NodeId, Long> lacking = new TreeMap<>();
 
@@ -73,10 +73,10 @@ final class MemberChangeTest {
         /** True if the leader makes the change, and its reply is lost. */
         boolean losesAnswer;
 
-        Optional<Members> followed = Optional.empty();
+        Optional<GroupMembers> followed = Optional.empty();
 
         @Override
-        public Optional<Members> followed() {
+        public Optional<GroupMembers> followed() {
             return followed;
         }
 
@@ -86,7 +86,7 @@ final class MemberChangeTest {
         }
 
         @Override
-        public Members members() {
+        public GroupMembers members() {
             return members;
         }
 
@@ -165,7 +165,7 @@ final class MemberChangeTest {
         }
 
         @Override
-        public void set(Members present, Members next) throws IOException {
+        public void set(GroupMembers present, GroupMembers next) throws IOException {
             if (!hasLeader) {
                 throw new IOException("client-1 failed SetConfigurationRequest");
             }

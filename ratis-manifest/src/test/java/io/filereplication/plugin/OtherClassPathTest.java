@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.setup.RatisVersion;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.workaround.PrivateAccess;

@@ -14,6 +14,7 @@ import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.log.NodeLog;
+import io.filereplication.snapshot.Histories;
 import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.snapshot.SnapshotStore;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;

@@ -1,8 +1,8 @@
-package io.filereplication.plugin;
+package io.filereplication.membership;
 
 import io.filereplication.NodeId;
 import io.filereplication.manifest.Manifest;
-import io.filereplication.shipping.Histories;
+import io.filereplication.snapshot.Histories;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.time.Timeouts;
@@ -19,7 +19,7 @@ import org.apache.ratis.protocol.exceptions.StateMachineException;
  * @param transport also reaches the members that only a leader's notification has named, because a new member knows no others
  * @param isOfApplication true if an application's state machine contains the manifest, and so may not support the request
  */
-record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transport, boolean isOfApplication)
+public record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transport, boolean isOfApplication)
         implements Histories {
     private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
 

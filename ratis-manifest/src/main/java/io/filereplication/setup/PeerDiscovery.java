@@ -1,12 +1,13 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
+import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
-import io.filereplication.setup.ServerPorts;
 import io.filereplication.stream.AddressBook;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.UUID;
+import java.util.function.Consumer;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.api.GroupManagementApi;
 import org.apache.ratis.grpc.GrpcUtil;
@@ -35,13 +36,16 @@ import org.apache.ratis.util.ProtoUtils;
  *   <li>A request for the list of groups has a group id that Ratis ignores. The id of a file group with all bits inverted invites the
  *       server into that group.
  * </ul>
+ *
+ * @param onInvited gets the id of the inviting group, or an id of no group after an ordinary request. Must not block
  */
-record PeerDiscovery(GroupTable groups, AddressBook addresses) implements ServerInterceptor {
+public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<RaftGroupId> onInvited)
+        implements ServerInterceptor {
 
     /** Requests the data stream address of {@code peer} at its Raft address. Blocks. */
-    static String requestAddress(SharedParts node, RaftPeer peer) throws IOException {
+    public static String requestAddress(AdminClient admin, RaftPeer peer) throws IOException {
         IOException failure = new IOException("it serves no group");
-        try (RaftClient client = RatisGroup.connect(node, RaftGroupId.randomId(), List.of(peer), null)) {
+        try (RaftClient client = admin.connect(RaftGroupId.randomId(), List.of(peer), null)) {
             GroupManagementApi server = client.getGroupManagementApi(peer.getId());
             for (RaftGroupId group : server.list().getGroupIds()) {
                 try {
@@ -49,7 +53,7 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
                     return reachable(self.getDataStreamAddress(), peer);
                 } catch (IOException | StatusRuntimeException e) {
                     // Ratis closes a group that has removed the server, whose other groups go on.
-                    failure = new IOException(RatisGroup.rootCause(e), e);
+                    failure = new IOException(AdminClient.rootCause(e), e);
                 }
             }
         } catch (StatusRuntimeException e) {
@@ -73,8 +77,8 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
     }
 
     /** Tells {@code peer} that the file group exists, and is about to add it. Blocks. */
-    static void invite(SharedParts node, RaftGroupId group, RaftPeer peer) throws IOException {
-        try (RaftClient client = RatisGroup.connect(node, inverted(group), List.of(peer), null)) {
+    public static void invite(AdminClient admin, RaftGroupId group, RaftPeer peer) throws IOException {
+        try (RaftClient client = admin.connect(inverted(group), List.of(peer), null)) {
             client.getGroupManagementApi(peer.getId()).list();
         } catch (StatusRuntimeException e) {
             throw GrpcUtil.unwrapException(e);
@@ -104,11 +108,8 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
             @Override
             public void onMessage(Q request) {
                 if (request instanceof GroupListRequestProto list) {
-                    GroupParts invited = groups.find(inverted(
+                    onInvited.accept(inverted(
                             ProtoUtils.toRaftGroupId(list.getRpcRequest().getRaftGroupId())));
-                    if (invited != null) {
-                        invited.raft.beside().ifPresent(GroupBeside::onInvited);
-                    }
                 }
                 super.onMessage(request);
             }
@@ -116,7 +117,7 @@ record PeerDiscovery(GroupTable groups, AddressBook addresses) implements Server
     }
 
     private GroupInfoReplyProto withAddress(GroupInfoReplyProto info) {
-        RaftServer server = groups.server.get();
+        RaftServer server = local.get();
         if (server == null || !info.getRole().hasSelf()) {
             return info;
         }

@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.status;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
@@ -8,8 +8,6 @@ import io.filereplication.Problem.Code;
 import io.filereplication.disk.Disk.Space;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.Reasons;
-import io.filereplication.status.NodeHealth;
-import io.filereplication.status.RaftHealth;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -32,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Thread-safe. The lock of this object is held across I/O.
  */
-final class DiskProbe {
+public final class DiskProbe {
     private static final String FILE_NAME = "root-id";
     private static final int ID_BYTES = 36;
     /** These errors can hit all members at once, and are no fault of a disk. Only their text, which depends on the locale, names them. */
@@ -54,7 +52,7 @@ final class DiskProbe {
 
     private volatile Space space = new Space(0, 0);
 
-    DiskProbe(Path root, Supplier<RaftServer.@Nullable Division> running, NodeHealth health) {
+    public DiskProbe(Path root, Supplier<RaftServer.@Nullable Division> running, NodeHealth health) {
         this.root = root;
         this.own = root.resolve(FilePath.RESERVED_SEGMENT);
         this.running = running;
@@ -62,7 +60,7 @@ final class DiskProbe {
     }
 
     /** Blocks for as long as a disk hangs. */
-    synchronized void probe() {
+    public synchronized void probe() {
         boolean writes = health.takeWork();
         Path directory = root;
         RaftHealth.Problem failure = null;
@@ -123,7 +121,7 @@ final class DiskProbe {
     }
 
     /** Makes the present root the one that belongs to the Raft directory. Blocks. */
-    synchronized void acceptRoot() throws IOException {
+    public synchronized void acceptRoot() throws IOException {
         Path raft = toAccept;
         if (raft != null && id != null) {
             expectedId = keep(raft, id, id, true);
@@ -132,12 +130,12 @@ final class DiskProbe {
     }
 
     /** The space on the disk of the files at the last probe, so that a status request needs no I/O. */
-    Space space() {
+    public Space space() {
         return space;
     }
 
     /** Never blocks. */
-    Optional<Problem> problem() {
+    public Optional<Problem> problem() {
         String sentence = "The storage root " + root + " is not the one that this node had before. If its volume is"
                 + " not mounted, stop the node and mount it. Otherwise accept this root (acceptManifestAsync)";
         return toAccept == null ? Optional.empty() : Optional.of(Code.ROOT_REPLACED.problem(sentence));

@@ -1,10 +1,12 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.plugin.FileReplicationPlugin;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;

@@ -1,10 +1,9 @@
-package io.filereplication.plugin;
+package io.filereplication.membership;
 
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
-import io.filereplication.plugin.MemberChange.Members;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -22,23 +21,23 @@ import org.jspecify.annotations.Nullable;
  * Counts the copies of each file before a change of voters. A voter that is caught up has every file except those that its filter
  * excludes. No file is examined if the voters without a filter provide the needed copies.
  *
- * <p>Filters can allow a file fewer copies than {@link Members#neededCopies}. Such a file prevents only a change that takes a copy
+ * <p>Filters can allow a file fewer copies than {@link GroupMembers#neededCopies}. Such a file prevents only a change that takes a copy
  * away. Otherwise the group could neither replace a lost disk nor gain a voter that wants the file. The filter of a new voter is unknown,
  * because Ratis passes no query to a node before it is a member.
  *
  * <p>Not thread-safe. Makes one count.
  */
-final class FilteredCopies {
+public final class FilteredCopies {
     private final Source source;
-    private final Members now;
-    private final Members next;
+    private final GroupMembers now;
+    private final GroupMembers next;
     /** The remaining voters that have every file that they want. */
     private final List<NodeId> caughtUp;
     /** The voters that did not reply during this count, with the reasons. */
     private final Map<NodeId, String> silent = new TreeMap<>();
 
     /** The files and filters of a group. Methods may block. */
-    interface Source {
+    public interface Source {
         /** Returns some paths after {@code after} that were registered up to this log index, in order. Empty at the end. */
         List<FilePath> paths(long index, @Nullable FilePath after);
 
@@ -50,7 +49,7 @@ final class FilteredCopies {
     }
 
     /** {@code lacking} are the members that do not have every file that they want. */
-    FilteredCopies(Source source, Members now, Members next, Set<NodeId> lacking) {
+    public FilteredCopies(Source source, GroupMembers now, GroupMembers next, Set<NodeId> lacking) {
         this.source = source;
         this.now = now;
         this.next = next;
@@ -60,7 +59,7 @@ final class FilteredCopies {
     }
 
     /** Returns the reason against the change, if there is one. {@code mayContinue} is called between pages of files. */
-    Optional<String> obstacle(long index, BooleanSupplier mayContinue) throws InterruptedException {
+    public Optional<String> obstacle(long index, BooleanSupplier mayContinue) throws InterruptedException {
         List<NodeId> filtered = new ArrayList<>();
         for (NodeId voter : caughtUp) {
             if (!wantsAll(voter)) {

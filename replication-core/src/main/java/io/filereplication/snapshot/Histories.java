@@ -1,4 +1,4 @@
-package io.filereplication.shipping;
+package io.filereplication.snapshot;
 
 import io.filereplication.NodeId;
 import java.util.Optional;

@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
@@ -6,13 +6,13 @@ import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.server.RaftServerConfigKeys;
 
 /** Replaces the defaults of Ratis that do not suit a long-running server. */
-final class RecommendedSettings {
+public final class RecommendedSettings {
     /** Number of log entries in which the manifest writes two snapshots. */
     private static final String SNAPSHOT_ENTRIES = "200000";
 
     private RecommendedSettings() {}
 
-    static void applyTo(RaftProperties settings) {
+    public static void applyTo(RaftProperties settings) {
         // By default, Ratis starts an election after 150 ms of silence, which is shorter than a pause of a busy
         // machine.
         if (Stream.of(

@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.status;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -6,8 +6,6 @@ import io.filereplication.FilePath;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.pull.PullerStats;
-import io.filereplication.status.NodeHealth;
-import io.filereplication.status.RaftHealth;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.nio.file.Files;

@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
 import java.io.IOException;
 import java.util.Set;
@@ -11,14 +11,14 @@ import org.jspecify.annotations.Nullable;
  * The Ratis server of a plugin. The plugin is built first, so the server becomes known in two steps: when it initializes a state
  * machine, and when the application calls {@code FileReplicationPlugin.start}. RPCs can arrive between these steps. Thread-safe.
  */
-final class LocalServer {
+public final class LocalServer {
     private volatile @Nullable RaftServer initializing;
     private volatile @Nullable RaftServer started;
     private volatile boolean isExposed;
     private final Set<RaftGroupId> withStandIn = ConcurrentHashMap.newKeySet();
 
     /** Records the server that has initialized a state machine. */
-    void onInitialized(RaftServer server) {
+    public void onInitialized(RaftServer server) {
         initializing = server;
     }
 
@@ -29,7 +29,7 @@ final class LocalServer {
      * @return false if the plugin was started with this server before
      * @throws IllegalStateException if the plugin was started with another server
      */
-    synchronized boolean onStarted(RaftServer server, boolean exposed) {
+    public synchronized boolean onStarted(RaftServer server, boolean exposed) {
         RaftServer before = started;
         if (before == null) {
             isExposed = exposed;
@@ -42,42 +42,40 @@ final class LocalServer {
     }
 
     /** Returns the server, or null before the first step. */
-    @Nullable
-    RaftServer get() {
+    public @Nullable RaftServer get() {
         RaftServer server = started;
         return server != null ? server : initializing;
     }
 
     /** Returns the server, or null before the second step. */
-    @Nullable
-    RaftServer started() {
+    public @Nullable RaftServer started() {
         return started;
     }
 
-    boolean isExposed() {
+    public boolean isExposed() {
         return isExposed;
     }
 
-    void onStandInCreated(RaftGroupId group) {
+    public void onStandInCreated(RaftGroupId group) {
         withStandIn.add(group);
     }
 
-    void onStandInRemoved(RaftGroupId group) {
+    public void onStandInRemoved(RaftGroupId group) {
         withStandIn.remove(group);
     }
 
     /** Returns true while a {@code LeftOverGroup} occupies the group's id or locks its directory. */
-    boolean hasStandIn(RaftGroupId group) {
+    public boolean hasStandIn(RaftGroupId group) {
         return withStandIn.contains(group);
     }
 
     /** Returns the server's division of {@code group}, or null if the server does not serve the group. */
-    RaftServer.@Nullable Division division(RaftGroupId group) {
+    public RaftServer.@Nullable Division division(RaftGroupId group) {
         return hasStandIn(group) ? null : division(get(), group);
     }
 
     /** Waits until {@code server} has created the group. Returns null if that has failed, or the group was removed. */
-    static RaftServer.@Nullable Division division(@Nullable RaftServer server, RaftGroupId group) {
+    public static RaftServer.@Nullable Division division(@Nullable RaftServer server, RaftGroupId group) {
         try {
             return server == null ? null : server.getDivision(group);
         } catch (IOException e) {

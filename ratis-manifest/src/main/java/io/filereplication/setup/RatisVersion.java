@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
 import java.io.IOException;
 import java.io.InputStream;
@@ -17,9 +17,9 @@ import org.slf4j.LoggerFactory;
  * Checks the version of Ratis on the class path. An application's own Ratis takes precedence over ours in Maven, module by module.
  * This class uses no class of Ratis, so it loads with any version.
  */
-final class RatisVersion {
+public final class RatisVersion {
     /** The oldest version that works, and the only one that is tested. */
-    static final String TESTED = "3.3.0";
+    public static final String TESTED = "3.3.0";
 
     private static final Logger LOG = LoggerFactory.getLogger(RatisVersion.class);
     private static final List<String> MODULES =
@@ -36,7 +36,7 @@ final class RatisVersion {
      *
      * @throws IllegalStateException if Ratis is older
      */
-    static void check() {
+    public static void check() {
         check(RatisVersion.class.getClassLoader()).ifPresent(warning -> LOG.warn("{}", warning));
     }
 

@@ -1,15 +1,13 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
-import static io.filereplication.plugin.FileReplicationConfigKeys.parseSize;
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
-import static java.util.concurrent.TimeUnit.SECONDS;
 
-import io.filereplication.PrefixDigests;
-import io.filereplication.plugin.FileReplicationConfigKeys.Fetch;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
@@ -23,12 +21,13 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A value that is unreadable or out of range throws an {@link IllegalArgumentException} that names the key and the value.
  */
-final class EffectiveValue {
+public final class EffectiveValue {
     private static final Logger LOG = LoggerFactory.getLogger(EffectiveValue.class);
 
     private EffectiveValue() {}
 
-    static int number(RaftProperties properties, String key, int defaultValue, int min, int max, Consumer<String> log) {
+    public static int number(
+            RaftProperties properties, String key, int defaultValue, int min, int max, Consumer<String> log) {
         int value = parsed(properties, key, "a number", () -> properties.getInt(key, defaultValue));
         if (value < min || value > max) {
             throw new IllegalArgumentException(key + " is " + value + ", allowed are " + min + " to " + max);
@@ -36,7 +35,7 @@ final class EffectiveValue {
         return logged(key, value, defaultValue, log);
     }
 
-    static double share(RaftProperties properties, String key, double defaultValue, Consumer<String> log) {
+    public static double share(RaftProperties properties, String key, double defaultValue, Consumer<String> log) {
         double value = parsed(properties, key, "a number such as 0.8", () -> properties.getDouble(key, defaultValue));
         if (!(value > 0 && value <= 1)) {
             throw new IllegalArgumentException(key + " is " + value + ", it must be above 0 and at most 1");
@@ -44,7 +43,7 @@ final class EffectiveValue {
         return logged(key, value, defaultValue, log);
     }
 
-    static boolean flag(RaftProperties properties, String key, boolean defaultValue, Consumer<String> log) {
+    public static boolean flag(RaftProperties properties, String key, boolean defaultValue, Consumer<String> log) {
         String text = properties.getTrimmed(key);
         if (text != null && !text.equalsIgnoreCase("true") && !text.equalsIgnoreCase("false")) {
             throw invalid(properties, key, "true or false", null);
@@ -52,7 +51,7 @@ final class EffectiveValue {
         return logged(key, properties.getBoolean(key, defaultValue), defaultValue, log);
     }
 
-    static String label(RaftProperties properties, String key, Consumer<String> log) {
+    public static String label(RaftProperties properties, String key, Consumer<String> log) {
         String text = Objects.requireNonNullElse(properties.getTrimmed(key), "");
         if (!text.matches("[\\w.-]{0,64}")) {
             throw invalid(properties, key, "a name of at most 64 ASCII letters, digits, '.', '_' and '-'", null);
@@ -60,7 +59,8 @@ final class EffectiveValue {
         return logged(key, text, "", log);
     }
 
-    static TimeDuration time(RaftProperties properties, String key, TimeDuration defaultValue, Consumer<String> log) {
+    public static TimeDuration time(
+            RaftProperties properties, String key, TimeDuration defaultValue, Consumer<String> log) {
         TimeDuration value = parsed(
                 properties,
                 key,
@@ -76,7 +76,7 @@ final class EffectiveValue {
     }
 
     /** Reads a duration from {@code min} to {@code max}, such as {@code 30s}. */
-    static TimeDuration time(
+    public static TimeDuration time(
             RaftProperties properties, String key, TimeDuration preset, String min, String max, Consumer<String> log) {
         TimeDuration value = time(properties, key, preset, log);
         long nanos = value.toLong(NANOSECONDS);
@@ -87,7 +87,7 @@ final class EffectiveValue {
     }
 
     /** Reads a size of at least {@code minBytes}. {@code tooSmall} says in the error why a smaller one is rejected. */
-    static SizeInBytes size(
+    public static SizeInBytes size(
             RaftProperties properties,
             String key,
             SizeInBytes defaultValue,
@@ -104,7 +104,7 @@ final class EffectiveValue {
     }
 
     /** Reads a size without a default value. */
-    static OptionalLong optionalSize(
+    public static OptionalLong optionalSize(
             RaftProperties properties, String key, long minBytes, String tooSmall, Consumer<String> log) {
 
         if (properties.get(key) == null) {
@@ -115,13 +115,19 @@ final class EffectiveValue {
                 size(properties, key, unlimited, minBytes, tooSmall, log).getSize());
     }
 
-    /** Reads a limit in bytes per second, which lets a chunk through before a fetch fails. An absent value means no limit. */
-    static OptionalLong bandwidth(RaftProperties properties, String key, Consumer<String> log) {
-        TimeDuration timeout =
-                properties.getTimeDuration(Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, SECONDS);
-        long seconds = Math.max(1, timeout.toLong(SECONDS));
-        String tooSmall = "but 1 MiB must pass within " + Fetch.PROGRESS_TIMEOUT_KEY + ", " + seconds + " s";
-        return optionalSize(properties, key, PrefixDigests.CHUNK_BYTES / seconds + 1, tooSmall, log);
+    /** Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. */
+    public static SizeInBytes parseSize(String text) {
+        Matcher size =
+                Pattern.compile("(?i)(\\d+)(\\.\\d\\d?)?\\h*([kmgtpe])i?b?").matcher(text.strip());
+        if (text.chars().noneMatch(Character::isDigit)) {
+            throw new IllegalArgumentException("'" + text + "' has no digits");
+        }
+        SizeInBytes whole = SizeInBytes.valueOf(size.matches() ? size.group(1) + size.group(3) + "B" : text);
+        if (!size.matches() || size.group(2) == null) {
+            return whole;
+        }
+        long unit = SizeInBytes.valueOf("1" + size.group(3)).getSize();
+        return SizeInBytes.valueOf(whole.getSize() + (long) (Double.parseDouble(size.group(2)) * unit));
     }
 
     private static <T> T parsed(RaftProperties properties, String key, String kind, Supplier<T> read) {
