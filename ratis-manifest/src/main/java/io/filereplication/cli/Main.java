@@ -14,7 +14,6 @@ import io.filereplication.cli.cluster.VerifyCommand;
 import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
-import io.filereplication.cli.console.Subcommand;
 import io.filereplication.cli.read.DuCommand;
 import io.filereplication.cli.read.GetCommand;
 import io.filereplication.cli.read.LsCommand;
@@ -35,6 +34,7 @@ import java.io.PrintStream;
 import java.io.PrintWriter;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.InvalidPathException;
+import java.time.Instant;
 import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -176,33 +176,35 @@ public final class Main {
      */
     static CommandLine commandLine(Streams streams, String... args) {
         Map<String, Supplier<Object>> commands = new LinkedHashMap<>();
-        commands.put("node", NodeCommand::new);
-        commands.put("put", PutCommand::new);
-        commands.put("sync", SyncCommand::new);
-        commands.put("change", ChangeCommand::new);
-        commands.put("register", RegisterCommand::new);
-        commands.put("get", GetCommand::new);
-        commands.put("ls", LsCommand::new);
-        commands.put("stat", StatCommand::new);
-        commands.put("du", DuCommand::new);
-        commands.put("cp", CopyCommand.Cp::new);
-        commands.put("mv", CopyCommand.Mv::new);
-        commands.put("rm", RmCommand::new);
-        commands.put("restore", RestoreCommand::new);
-        commands.put("trash", () -> new CommandLine(new TrashCommand()).addSubcommand(new TrashCommand.Empty()));
-        commands.put("backup", BackupCommand::new);
-        commands.put("view", ViewCommand::new);
-        commands.put("status", StatusCommand::new);
-        commands.put("verify", VerifyCommand::new);
-        commands.put("catch-up", CatchUpCommand::new);
+        commands.put("node", () -> new NodeCommand(streams));
+        commands.put("put", () -> new PutCommand(streams));
+        commands.put("sync", () -> new SyncCommand(streams));
+        commands.put("change", () -> new ChangeCommand(streams));
+        commands.put("register", () -> new RegisterCommand(streams));
+        commands.put("get", () -> new GetCommand(streams));
+        commands.put("ls", () -> new LsCommand(streams));
+        commands.put("stat", () -> new StatCommand(streams));
+        commands.put("du", () -> new DuCommand(streams));
+        commands.put("cp", () -> new CopyCommand.Cp(streams));
+        commands.put("mv", () -> new CopyCommand.Mv(streams));
+        commands.put("rm", () -> new RmCommand(streams));
+        commands.put("restore", () -> new RestoreCommand(streams));
+        commands.put("trash", () -> new CommandLine(new TrashCommand()).addSubcommand(new TrashCommand.Empty(streams)));
+        commands.put("backup", () -> new BackupCommand(streams));
+        commands.put("view", () -> new ViewCommand(streams));
+        commands.put("status", () -> new StatusCommand(streams));
+        commands.put("verify", () -> new VerifyCommand(streams));
+        commands.put("catch-up", () -> new CatchUpCommand(streams));
         commands.put(
                 "member",
                 () -> new CommandLine(new MemberCommand())
-                        .addSubcommand(new MemberCommand.Add())
-                        .addSubcommand(new MemberCommand.Remove())
-                        .addSubcommand(new RecoverCommand())
-                        .addSubcommand(new MemberCommand.EnableFormat()));
-        commands.put("secret", () -> new CommandLine(new SecretCommand()).addSubcommand(new SecretCommand.Generate()));
+                        .addSubcommand(new MemberCommand.Add(streams))
+                        .addSubcommand(new MemberCommand.Remove(streams))
+                        .addSubcommand(new RecoverCommand(streams))
+                        .addSubcommand(new MemberCommand.EnableFormat(streams)));
+        commands.put(
+                "secret",
+                () -> new CommandLine(new SecretCommand()).addSubcommand(new SecretCommand.Generate(streams)));
         CommandLine all = new CommandLine(new Main());
         if (args.length > 0 && commands.containsKey(args[0])) {
             commands.keySet().retainAll(Set.of(args[0]));
@@ -219,15 +221,7 @@ public final class Main {
             }
             return Arguments.duration(text);
         });
-        all.registerConverter(java.time.Instant.class, Arguments::time);
-        all.setExecutionStrategy(parsed -> {
-            for (CommandLine each : parsed.asCommandLineList()) {
-                if (each.getCommand() instanceof Subcommand command) {
-                    command.streams = streams;
-                }
-            }
-            return new CommandLine.RunLast().execute(parsed);
-        });
+        all.registerConverter(Instant.class, Arguments::time);
         all.setExecutionExceptionHandler((failure, command, parsed) -> failed(failure, streams.err(), parsed));
         all.setParameterExceptionHandler((e, unused) -> {
             CommandLine command = e.getCommandLine();

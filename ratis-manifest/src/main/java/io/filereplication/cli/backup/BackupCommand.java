@@ -3,6 +3,7 @@ package io.filereplication.cli.backup;
 import io.filereplication.FilePath;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.read.ViewTotals;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.backup.Backups;
@@ -99,6 +100,10 @@ public final class BackupCommand extends ControlCommand {
 
     @Option(names = "--check", description = "Hashes every file of the backup DIRECTORY, or of all backups in it.")
     private boolean check;
+
+    public BackupCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException, InterruptedException {

@@ -3,6 +3,7 @@ package io.filereplication.cli.backup;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.cli.change.Commit;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
@@ -114,6 +115,10 @@ public final class RestoreCommand extends ControlCommand {
 
     @Mixin
     private final Commit commit = new Commit();
+
+    public RestoreCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

@@ -1,6 +1,7 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -58,6 +59,10 @@ public final class ChangeCommand extends ControlCommand {
     private final Commit commit = new Commit();
 
     private int inputs;
+
+    public ChangeCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.RegisteredFiles;
@@ -64,7 +65,8 @@ public abstract class CopyCommand extends ControlCommand {
     @Mixin
     private final Commit commit = new Commit();
 
-    private CopyCommand(String command, boolean isMove) {
+    private CopyCommand(Streams streams, String command, boolean isMove) {
+        super(streams);
         this.command = command;
         this.isMove = isMove;
     }
@@ -76,8 +78,8 @@ public abstract class CopyCommand extends ControlCommand {
                 TARGETS
             })
     public static final class Cp extends CopyCommand {
-        public Cp() {
-            super("cp", false);
+        public Cp(Streams streams) {
+            super(streams, "cp", false);
         }
     }
 
@@ -88,8 +90,8 @@ public abstract class CopyCommand extends ControlCommand {
                 TARGETS
             })
     public static final class Mv extends CopyCommand {
-        public Mv() {
-            super("mv", true);
+        public Mv(Streams streams) {
+            super(streams, "mv", true);
         }
     }
 

@@ -1,6 +1,7 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -28,6 +29,10 @@ public final class RegisterCommand extends ControlCommand {
 
     @Mixin
     private final AttributesOption attributes = new AttributesOption();
+
+    public RegisterCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure {

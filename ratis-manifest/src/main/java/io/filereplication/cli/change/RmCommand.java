@@ -1,6 +1,7 @@
 package io.filereplication.cli.change;
 
 import io.filereplication.FileEntry;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
@@ -63,6 +64,10 @@ public final class RmCommand extends ControlCommand {
     final Consent consent = commit.consent;
 
     private int code = ExitCode.OK.number();
+
+    public RmCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

@@ -2,6 +2,7 @@ package io.filereplication.cli.change;
 
 import io.filereplication.EmptiedTrash.Outcome;
 import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
@@ -44,6 +45,10 @@ public final class TrashCommand {
 
         @Mixin
         private final Consent consent = new Consent();
+
+        public Empty(Streams streams) {
+            super(streams);
+        }
 
         @Override
         public Integer call() throws CommandFailure, IOException {

@@ -1,5 +1,6 @@
 package io.filereplication.cli.cluster;
 
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
@@ -23,6 +24,10 @@ public final class CatchUpCommand extends ControlCommand {
             defaultValue = "10m",
             description = "How long to wait; 0 does not wait; default: ${DEFAULT-VALUE}.")
     private Duration wait = Duration.ofMinutes(10);
+
+    public CatchUpCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure {

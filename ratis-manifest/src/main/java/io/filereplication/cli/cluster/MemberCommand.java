@@ -1,5 +1,6 @@
 package io.filereplication.cli.cluster;
 
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.node.config.PeerText;
 import io.filereplication.node.control.CommandFailure;
@@ -35,6 +36,10 @@ public final class MemberCommand {
                         "Does not wait until enough remaining voters have every file. Use this if members with the files are lost."
                                 + " A quorum of the voters is still needed, before and after the change; without one, see 'member recover'.")
         boolean force;
+
+        Change(Streams streams) {
+            super(streams);
+        }
     }
 
     @Command(name = "add", description = "Adds a running node that was started with --join.")
@@ -49,6 +54,10 @@ public final class MemberCommand {
                 description =
                         "Adds a listener, which has every file but no vote. The node must have been started with --role listener.")
         private boolean listener;
+
+        public Add(Streams streams) {
+            super(streams);
+        }
 
         @Override
         public Integer call() throws CommandFailure {
@@ -75,6 +84,10 @@ public final class MemberCommand {
         @Parameters(paramLabel = "ID", description = "The member.")
         private String member = "";
 
+        public Remove(Streams streams) {
+            super(streams);
+        }
+
         @Override
         public Integer call() throws CommandFailure {
             LeaveProto.Builder leave = LeaveProto.newBuilder()
@@ -93,6 +106,10 @@ public final class MemberCommand {
             description =
                     "Enables a new log format immediately, instead of a day after the last member was upgraded. After that, no member can return to the older release.")
     public static final class EnableFormat extends ControlCommand {
+        public EnableFormat(Streams streams) {
+            super(streams);
+        }
+
         @Override
         public Integer call() throws CommandFailure {
             return run(

@@ -52,6 +52,10 @@ public final class StatusCommand extends ControlCommand {
                     "How long to wait for the other members, and for those that are behind; default: ${DEFAULT-VALUE}.")
     private Duration timeout = Duration.ofSeconds(2);
 
+    public StatusCommand(Streams streams) {
+        super(streams);
+    }
+
     @Override
     public Integer call() throws CommandFailure, InterruptedException {
         if (watch == null) {

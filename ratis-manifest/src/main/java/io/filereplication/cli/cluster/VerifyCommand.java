@@ -2,6 +2,7 @@ package io.filereplication.cli.cluster;
 
 import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.node.control.Amounts;
@@ -64,6 +65,10 @@ public final class VerifyCommand extends ControlCommand {
         public Long convert(String value) {
             return Arguments.bytes(value);
         }
+    }
+
+    public VerifyCommand(Streams streams) {
+        super(streams);
     }
 
     @Override

@@ -2,6 +2,7 @@ package io.filereplication.cli.read;
 
 import io.filereplication.FileEntry;
 import io.filereplication.cli.cluster.GroupStatus;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
@@ -42,6 +43,10 @@ public final class DuCommand extends ControlCommand {
     private int depth = 1;
 
     private NodeStatus.@Nullable Trash trash;
+
+    public DuCommand(Streams streams) {
+        super(streams);
+    }
 
     private static final class Sum {
         final String path;

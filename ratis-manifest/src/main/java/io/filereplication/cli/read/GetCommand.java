@@ -3,6 +3,7 @@ package io.filereplication.cli.read;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.cli.session.RegisteredFiles.Name;
@@ -74,6 +75,10 @@ public final class GetCommand extends ControlCommand {
             names = {"-r", "--recursive"},
             description = "Also accepts a directory, and copies all files below it.")
     private boolean recursive;
+
+    public GetCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

@@ -3,6 +3,7 @@ package io.filereplication.cli.read;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
 import io.filereplication.node.control.Amounts;
@@ -39,6 +40,10 @@ public final class LsCommand extends ControlCommand {
             paramLabel = "N",
             description = "The maximum number of files to list; default: all.")
     private @Nullable Long limit;
+
+    public LsCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

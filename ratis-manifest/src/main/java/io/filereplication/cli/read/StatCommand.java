@@ -3,6 +3,7 @@ package io.filereplication.cli.read;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.console.Table;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
@@ -35,6 +36,10 @@ public final class StatCommand extends ControlCommand {
             defaultValue = "2s",
             description = "How long to wait for the other members; default: ${DEFAULT-VALUE}.")
     private Duration timeout = Duration.ofSeconds(2);
+
+    public StatCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure {

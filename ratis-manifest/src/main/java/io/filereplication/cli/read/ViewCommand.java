@@ -1,6 +1,7 @@
 package io.filereplication.cli.read;
 
 import io.filereplication.cli.console.Progress;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.Amounts;
@@ -68,6 +69,10 @@ public final class ViewCommand extends ControlCommand {
             description =
                     "How long to wait for missing files; --follow doubles it after a timeout. Default: ${DEFAULT-VALUE}.")
     private Duration wait = Duration.ofSeconds(60);
+
+    public ViewCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

@@ -1,7 +1,7 @@
 package io.filereplication.cli.server;
 
 import io.filereplication.cli.console.Arguments;
-import io.filereplication.cli.console.Subcommand;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeProperties;
 import io.filereplication.node.config.NodeSettings;
@@ -11,6 +11,7 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationNode;
 import java.net.InetSocketAddress;
 import java.util.Optional;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
@@ -28,7 +29,8 @@ import picocli.CommandLine.Option;
                     + " or another file. Options override the file. Relative paths in the file are resolved against DIR."
         },
         mixinStandardHelpOptions = true)
-public final class NodeCommand extends Subcommand {
+public final class NodeCommand implements Callable<Integer> {
+    private final Streams streams;
     private final CountDownLatch terminated = new CountDownLatch(1);
 
     @Mixin
@@ -37,6 +39,10 @@ public final class NodeCommand extends Subcommand {
     @Option(names = "--verbose", description = "Prints more of the log, and the stack trace of a failure.")
     @SuppressWarnings("UnusedVariable") // Main reads it from the arguments, before anything is parsed
     private boolean verbose;
+
+    public NodeCommand(Streams streams) {
+        this.streams = streams;
+    }
 
     @Override
     public Integer call() throws CommandFailure, InterruptedException {

@@ -4,7 +4,7 @@ import io.filereplication.FilePath;
 import io.filereplication.cli.console.Arguments;
 import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Paths;
-import io.filereplication.cli.console.Subcommand;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeProperties;
@@ -24,6 +24,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -40,12 +41,14 @@ import picocli.CommandLine.Option;
             "Give it the same options as 'fr node', or the --dir of an embedded server."
         },
         mixinStandardHelpOptions = true)
-public final class RecoverCommand extends Subcommand {
+public final class RecoverCommand implements Callable<Integer> {
     /** Maximum number of missing files in the output for people. */
     private static final int MAX_LISTED = 20;
 
     /** An embedded server leaves this file beside its control socket. The plugin's {@code ControlDirectory} writes it. */
     private static final String DESCRIPTION = "control.properties";
+
+    private final Streams streams;
 
     @Mixin
     private final SettingsOptions options = new SettingsOptions();
@@ -58,6 +61,10 @@ public final class RecoverCommand extends Subcommand {
             description =
                     "Starts a new history with this member's manifest. Changes that this member never received are lost.")
     private boolean force;
+
+    public RecoverCommand(Streams streams) {
+        this.streams = streams;
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException {

@@ -1,6 +1,6 @@
 package io.filereplication.cli.server;
 
-import io.filereplication.cli.console.Subcommand;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.wire.ClusterSecrets;
@@ -18,6 +18,7 @@ import java.util.Base64;
 import java.util.HexFormat;
 import java.util.Locale;
 import java.util.Set;
+import java.util.concurrent.Callable;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -38,7 +39,9 @@ public final class SecretCommand {
                         + "all nodes, then move it to the top on all nodes, then remove the old line. See the operations guide."
             },
             mixinStandardHelpOptions = true)
-    public static final class Generate extends Subcommand {
+    public static final class Generate implements Callable<Integer> {
+        private final Streams streams;
+
         @Parameters(
                 arity = "0..1",
                 paramLabel = "FILE",
@@ -58,6 +61,10 @@ public final class SecretCommand {
                 description =
                         "Generates a key for S3 clients instead, in the format of ~/.aws/credentials. A node reads DIR/s3-keys.")
         private boolean isForS3;
+
+        public Generate(Streams streams) {
+            this.streams = streams;
+        }
 
         @Override
         public Integer call() throws CommandFailure {

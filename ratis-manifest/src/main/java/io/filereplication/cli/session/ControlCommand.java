@@ -2,7 +2,7 @@ package io.filereplication.cli.session;
 
 import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Progress;
-import io.filereplication.cli.console.Subcommand;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.Json;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -10,6 +10,7 @@ import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.Callable;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import picocli.CommandLine.Command;
@@ -17,7 +18,9 @@ import picocli.CommandLine.Mixin;
 
 /** Base class of the commands that a running node executes. It has the options for the node and the output. */
 @Command(mixinStandardHelpOptions = true)
-public abstract class ControlCommand extends Subcommand {
+public abstract class ControlCommand implements Callable<Integer> {
+    public final Streams streams;
+
     @Mixin
     public final NodeOption node = new NodeOption();
 
@@ -26,6 +29,10 @@ public abstract class ControlCommand extends Subcommand {
 
     /** False once it is known that the trash cannot take all that this command deletes and replaces. */
     public boolean isUndoable = true;
+
+    public ControlCommand(Streams streams) {
+        this.streams = streams;
+    }
 
     /** Connects to the node, for look-ups in its manifest. */
     public final RegisteredFiles registeredFiles() throws CommandFailure {

@@ -3,6 +3,7 @@ package io.filereplication.cli.sync;
 import io.filereplication.cli.change.AttributesOption;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.change.Operation;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.sync.Comparison.Action;
 import io.filereplication.cli.sync.DirectorySource.Rules;
@@ -61,6 +62,10 @@ public final class PutCommand extends ControlCommand {
 
     @Mixin
     private final Commit commit = new Commit();
+
+    public PutCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException, InterruptedException {

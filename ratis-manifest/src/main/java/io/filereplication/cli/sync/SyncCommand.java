@@ -3,6 +3,7 @@ package io.filereplication.cli.sync;
 import io.filereplication.cli.change.AttributesOption;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Paths;
+import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.sync.Comparison.Action;
 import io.filereplication.cli.sync.Comparison.Step;
@@ -62,6 +63,10 @@ public final class SyncCommand extends ControlCommand {
 
     @Mixin
     private final Commit commit = new Commit();
+
+    public SyncCommand(Streams streams) {
+        super(streams);
+    }
 
     @Override
     public Integer call() throws CommandFailure, IOException, InterruptedException {

@@ -50,20 +50,20 @@ class OverlappingPartsTest {
         Path socket = directory.resolve("socket");
         server = ControlSocket.listen(socket);
         PrintStream nowhere = new PrintStream(OutputStream.nullOutputStream(), true, StandardCharsets.UTF_8);
-        ControlCommand command = new ControlCommand() {
-            @Override
-            public Integer call() throws Exception {
-                try (Parts parts = Parts.inGivenOrder()) {
-                    for (int i = 0; i < 11 * PART_FILES; i++) {
-                        FilePath path = FilePath.of("f" + i);
-                        parts.add(Operation.put(Operation.Kind.PUT_FOUND, source, 1, path, Map.of())
-                                .expecting(path, null));
+        ControlCommand command =
+                new ControlCommand(new Streams(InputStream.nullInputStream(), nowhere, nowhere, false)) {
+                    @Override
+                    public Integer call() throws Exception {
+                        try (Parts parts = Parts.inGivenOrder()) {
+                            for (int i = 0; i < 11 * PART_FILES; i++) {
+                                FilePath path = FilePath.of("f" + i);
+                                parts.add(Operation.put(Operation.Kind.PUT_FOUND, source, 1, path, Map.of())
+                                        .expecting(path, null));
+                            }
+                            return new Commit().runAll(parts, this);
+                        }
                     }
-                    return new Commit().runAll(parts, this);
-                }
-            }
-        };
-        command.streams = new Streams(InputStream.nullInputStream(), nowhere, nowhere, false);
+                };
         CommandLine.populateCommand(command.node, "--socket", socket.toString());
         result = new FutureTask<>(command);
         new Thread(result).start();

@@ -472,8 +472,7 @@ class DirectoryCommandsTest {
             }
         };
         PrintStream none = new PrintStream(OutputStream.nullOutputStream());
-        GetCommand command = new GetCommand();
-        command.streams = new Streams(InputStream.nullInputStream(), none, none, false);
+        GetCommand command = new GetCommand(new Streams(InputStream.nullInputStream(), none, none, false));
 
         try (ControlClient client = ControlClient.connect(home.resolve("control.socket"))) {
             assertThat(new TreeDownload(command, client, writer, "moment/", work, false).run(TIMEOUT))

@@ -354,8 +354,8 @@ class SyncCommandTest {
 
     /** Syncs with {@code --delete}, and runs {@code meanwhile} between the comparison and the commit. */
     private void syncDisturbed(Meanwhile meanwhile) throws Exception {
-        SyncCommand command = new SyncCommand();
-        command.streams = new Streams(InputStream.nullInputStream(), System.out, System.err, false);
+        SyncCommand command =
+                new SyncCommand(new Streams(InputStream.nullInputStream(), System.out, System.err, false));
         new CommandLine(command).parseArgs(source.toString(), prefix, "--dir", home.toString());
         TreeOptions options = CommandLine.populateCommand(
                 new TreeOptions(),
