@@ -65,7 +65,6 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -273,7 +272,7 @@ public class InMemoryFileReplication implements FileReplication {
         if (content == null) {
             throw new FileNotRegisteredException(path);
         }
-        return new OpenContent(path, content, new AtomicBoolean());
+        return new OpenContent(path, content);
     }
 
     @Override
@@ -287,13 +286,27 @@ public class InMemoryFileReplication implements FileReplication {
                 if (earlier == null) {
                     throw e;
                 }
-                return new OpenContent(entry.path(), earlier.content(), new AtomicBoolean());
+                return new OpenContent(entry.path(), earlier.content());
             }
         }
     }
 
     /** Reads and fails as a {@link java.nio.channels.FileChannel} does. */
-    private record OpenContent(FilePath path, Content content, AtomicBoolean isClosed) implements OpenFile {
+    private static final class OpenContent implements OpenFile {
+        private final FilePath path;
+        private final Content content;
+        private volatile boolean isClosed;
+
+        OpenContent(FilePath path, Content content) {
+            this.path = path;
+            this.content = content;
+        }
+
+        @Override
+        public FilePath path() {
+            return path;
+        }
+
         @Override
         public PrefixDigests digests() {
             return content.digests();
@@ -304,7 +317,7 @@ public class InMemoryFileReplication implements FileReplication {
             if (position < 0) {
                 throw new IllegalArgumentException("The position " + position + " is negative");
             }
-            if (isClosed.get()) {
+            if (isClosed) {
                 throw new StorageException("Cannot read " + path + ": it was closed");
             }
             if (target.isReadOnly()) {
@@ -320,7 +333,7 @@ public class InMemoryFileReplication implements FileReplication {
 
         @Override
         public void close() {
-            isClosed.set(true);
+            isClosed = true;
         }
     }
 

@@ -48,8 +48,7 @@ final class Commits {
     static List<Commit> extend(
             List<Commit> known, long startIndex, long commitIndex, LongFunction<@Nullable TermIndex> log) {
         TermIndex head = log.apply(commitIndex);
-        Commit newest = known.isEmpty() ? null : known.get(known.size() - 1);
-        TermIndex last = newest == null ? null : TermIndex.valueOf(newest.term(), newest.index());
+        TermIndex last = known.isEmpty() ? null : position(known.get(known.size() - 1));
         if (head == null || (last != null && last.getIndex() >= commitIndex)) {
             return known;
         }
@@ -62,6 +61,10 @@ final class Commits {
         }
         add(all, head);
         return List.copyOf(all.subList(Math.max(0, all.size() - MemberLog.MAX_COMMITS), all.size()));
+    }
+
+    private static TermIndex position(Commit commit) {
+        return TermIndex.valueOf(commit.term(), commit.index());
     }
 
     /** Adds the fingerprints of the last terms, as far as their entries are committed and not purged. May read the disk. */

@@ -54,9 +54,11 @@ final class LocalLog {
     /** Returns null until Ratis has opened the log and read {@code raft-meta}. */
     static @Nullable LocalLog of(NodeId self, RaftServer.@Nullable Division division, Manifest manifest) {
         // Ratis sets the first role after both.
-        return division == null || division.getInfo().getCurrentRole() == null
-                ? null
-                : new LocalLog(self, division, manifest);
+        return division == null || !hasRole(division) ? null : new LocalLog(self, division, manifest);
+    }
+
+    private static boolean hasRole(RaftServer.Division division) {
+        return division.getInfo().getCurrentRole() != null;
     }
 
     /** Returns true while neither an entry nor a snapshot is on the disk. */
@@ -238,20 +240,21 @@ final class LocalLog {
         // Read before the session, which may be in the entries that the manifest still lacks.
         boolean knowsSessions = isCurrent || division.getInfo().isLeaderReady();
         Session session = manifest.session(requester);
-        return new MemberLog(
-                self,
-                log.getNextIndex() > 0 || log.getSnapshotIndex() >= 0,
-                history == null && manifest.stopped() != null ? null : Objects.toString(history, ""),
-                Objects.toString(next, ""),
-                members(),
-                hasLeader() && (knowsSessions || session != null),
-                session != null || !knowsSessions,
+        return MemberLog.newBuilder(self)
+                .hasEntries(log.getNextIndex() > 0 || log.getSnapshotIndex() >= 0)
+                .history(history == null && manifest.stopped() != null ? null : Objects.toString(history, ""))
+                .nextHistory(Objects.toString(next, ""))
+                .members(members())
+                .hasLeader(hasLeader() && (knowsSessions || session != null))
+                .hasRequester(session != null || !knowsSessions)
                 // A process writes into its session only after it has applied the entry that opened the session.
-                session == null || session.sequence() == 0 ? RaftLog.INVALID_LOG_INDEX : session.epoch() - 1,
-                abstains,
-                commits,
-                division.getRaftConf().getCurrentPeers(RaftPeerRole.LISTENER).stream()
+                .requesterIndex(
+                        session == null || session.sequence() == 0 ? RaftLog.INVALID_LOG_INDEX : session.epoch() - 1)
+                .abstains(abstains)
+                .commits(commits)
+                .listeners(division.getRaftConf().getCurrentPeers(RaftPeerRole.LISTENER).stream()
                         .map(RaftIds::nodeId)
-                        .collect(Collectors.toSet()));
+                        .collect(Collectors.toSet()))
+                .build();
     }
 }

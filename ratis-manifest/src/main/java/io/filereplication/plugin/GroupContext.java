@@ -19,32 +19,30 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The identity, settings and threads of one group on this node. Each layer of the group is built from this context.
- *
- * @param events calls the application's listener, in order
- * @param callbacks completes the application's futures and runs their callbacks, also after the group is closed
- * @param scheduler the scheduler of the puller, the store and the periodic checks. It is closed after all of them
  */
-record GroupContext(
-        SharedParts node,
-        LocalServer server,
-        GroupSettings settings,
-        Closer closer,
-        GroupId id,
-        Executor events,
-        Callbacks callbacks,
-        Scheduler scheduler,
-        NodeLog log,
-        SecureRandom random) {
+final class GroupContext {
+    private final SharedParts node;
+    private final LocalServer server;
+    private final GroupSettings settings;
+    private final Closer closer;
+    private final GroupId id;
+    private final Executor events;
+    private final Callbacks callbacks;
+    private final Scheduler scheduler;
+    private final NodeLog log;
+    private final SecureRandom random;
 
-    static GroupContext of(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
-        GroupId id = RaftIds.groupId(settings.group());
-        String name = node.self + "-" + settings.group();
-        Executor events = node.applicationThreads.newExecutor(name + "-events", 1);
-        Callbacks callbacks = new Callbacks(node.applicationThreads, name);
-        Scheduler scheduler = closer.add(node.groupThreads.newScheduler(name + "-pull", workers));
-        NodeLog log = NodeLog.of(node.self, id, scheduler);
-        return new GroupContext(
-                node, server, settings, closer, id, events, callbacks, scheduler, log, new SecureRandom());
+    GroupContext(SharedParts node, LocalServer server, GroupSettings settings, Closer closer, int workers) {
+        this.node = node;
+        this.server = server;
+        this.settings = settings;
+        this.closer = closer;
+        id = RaftIds.groupId(settings.group());
+        events = node.applicationThreads.newExecutor(name() + "-events", 1);
+        callbacks = new Callbacks(node.applicationThreads, name());
+        scheduler = newScheduler("pull", workers);
+        log = newLog();
+        random = new SecureRandom();
     }
 
     /** Closes {@code part} with the group, before all parts that were created earlier. */
@@ -110,5 +108,44 @@ record GroupContext(
 
     NodeId self() {
         return node.self;
+    }
+
+    SharedParts node() {
+        return node;
+    }
+
+    LocalServer server() {
+        return server;
+    }
+
+    GroupSettings settings() {
+        return settings;
+    }
+
+    GroupId id() {
+        return id;
+    }
+
+    /** Calls the application's listener, in order. */
+    Executor events() {
+        return events;
+    }
+
+    /** Completes the application's futures and runs their callbacks, also after the group is closed. */
+    Callbacks callbacks() {
+        return callbacks;
+    }
+
+    /** The scheduler of the puller, the store and the periodic checks. It is closed after all of them. */
+    Scheduler scheduler() {
+        return scheduler;
+    }
+
+    NodeLog log() {
+        return log;
+    }
+
+    SecureRandom random() {
+        return random;
     }
 }

@@ -111,7 +111,7 @@ final class GroupParts implements AutoCloseable {
         PullLatencies latencies = new PullLatencies();
         PullerConfig pull = host.node().settings.pull().of(id, settings.filter(), latencies);
         int threads = pull.threads() + Store.SYNC_THREADS; // the fsyncs of a batch must not displace other work
-        context = GroupContext.of(host.node(), host.server(), settings, closer, threads);
+        context = new GroupContext(host.node(), host.server(), settings, closer, threads);
         Manifest own = settings.manifest();
         stateMachine = own == null ? new ManifestStateMachine(id, new Observer(onRemoved)) : null;
         manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();

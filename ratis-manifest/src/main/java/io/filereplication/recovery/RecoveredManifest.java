@@ -19,11 +19,9 @@ import java.util.UUID;
  * versions.
  */
 final class RecoveredManifest {
-    /** True if the node may remove the published files that are not among the entries. */
-    final boolean matchesFiles;
-
-    final List<String> warnings = new ArrayList<>();
     private final NavigableMap<FilePath, FileEntry> entries = new TreeMap<>();
+    private final List<String> warnings = new ArrayList<>();
+    private final boolean matchesFiles;
 
     RecoveredManifest(Manifest logged, StoredJournal journal, ReplicationFilter filter) {
         for (List<FileEntry> page = logged.page(null, Manifest.MAX_PAGE);
@@ -90,5 +88,14 @@ final class RecoveredManifest {
     /** In path order. */
     Collection<FileEntry> entries() {
         return entries.values();
+    }
+
+    /** Returns true if the node may remove the published files that are not among the entries. */
+    boolean matchesFiles() {
+        return matchesFiles;
+    }
+
+    List<String> warnings() {
+        return warnings;
     }
 }

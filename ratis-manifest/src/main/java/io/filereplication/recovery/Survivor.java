@@ -164,7 +164,7 @@ public final class Survivor implements AutoCloseable {
         RecoveredManifest recovered = new RecoveredManifest(logged, journal, filter);
         Collection<FileEntry> entries = recovered.entries();
         List<String> warnings = new ArrayList<>(log.warnings());
-        warnings.addAll(recovered.warnings);
+        warnings.addAll(recovered.warnings());
         if (!log.members().isEmpty() && !log.members().contains(id().value())) {
             warnings.add(id() + " is not among the members in this log: check the node's id");
         }
@@ -192,7 +192,7 @@ public final class Survivor implements AutoCloseable {
                 replacement.commit(
                         peer,
                         at,
-                        recovered.matchesFiles,
+                        recovered.matchesFiles(),
                         out -> FirstSnapshot.write(logged, UUID.randomUUID(), at.getIndex(), entries, out));
             } catch (IOException e) {
                 throw notCommitted(at, e);

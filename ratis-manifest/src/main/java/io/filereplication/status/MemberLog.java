@@ -52,9 +52,14 @@ public record MemberLog(
         listeners = Set.copyOf(listeners);
     }
 
+    /** Returns a builder that starts with the values of {@link #unknown}. */
+    public static Builder newBuilder(NodeId member) {
+        return new Builder(member);
+    }
+
     /** The log of a member that cannot describe it. */
     public static MemberLog unknown(NodeId member) {
-        return new MemberLog(member, false, null, "", Set.of(), false, false, -1, false, List.of(), Set.of());
+        return newBuilder(member).build();
     }
 
     /** Returns true if the member's configuration gives {@code node} a vote, or may do so. */
@@ -70,5 +75,89 @@ public record MemberLog(
     /** Returns true if this log has committed entries of a history other than {@code own}. */
     public boolean hasOther(String own) {
         return history != null && !history.isEmpty() && !history.equals(own);
+    }
+
+    /** Sets the components by name, because several have the same type. Not thread-safe. */
+    public static final class Builder {
+        private final NodeId id;
+        private boolean hasEntries;
+        private @Nullable String history;
+        private String nextHistory = "";
+        private Set<NodeId> members = Set.of();
+        private boolean hasLeader;
+        private boolean hasRequester;
+        private long requesterIndex = -1;
+        private boolean abstains;
+        private List<Commit> commits = List.of();
+        private Set<NodeId> listeners = Set.of();
+
+        private Builder(NodeId id) {
+            this.id = id;
+        }
+
+        public Builder hasEntries(boolean hasEntries) {
+            this.hasEntries = hasEntries;
+            return this;
+        }
+
+        public Builder history(@Nullable String history) {
+            this.history = history;
+            return this;
+        }
+
+        public Builder nextHistory(String nextHistory) {
+            this.nextHistory = nextHistory;
+            return this;
+        }
+
+        public Builder members(Set<NodeId> members) {
+            this.members = members;
+            return this;
+        }
+
+        public Builder hasLeader(boolean hasLeader) {
+            this.hasLeader = hasLeader;
+            return this;
+        }
+
+        public Builder hasRequester(boolean hasRequester) {
+            this.hasRequester = hasRequester;
+            return this;
+        }
+
+        public Builder requesterIndex(long requesterIndex) {
+            this.requesterIndex = requesterIndex;
+            return this;
+        }
+
+        public Builder abstains(boolean abstains) {
+            this.abstains = abstains;
+            return this;
+        }
+
+        public Builder commits(List<Commit> commits) {
+            this.commits = commits;
+            return this;
+        }
+
+        public Builder listeners(Set<NodeId> listeners) {
+            this.listeners = listeners;
+            return this;
+        }
+
+        public MemberLog build() {
+            return new MemberLog(
+                    id,
+                    hasEntries,
+                    history,
+                    nextHistory,
+                    members,
+                    hasLeader,
+                    hasRequester,
+                    requesterIndex,
+                    abstains,
+                    commits,
+                    listeners);
+        }
     }
 }

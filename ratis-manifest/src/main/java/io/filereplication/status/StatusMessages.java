@@ -281,27 +281,27 @@ public final class StatusMessages {
         boolean hasEntries = message.getCommittedIndex() > 0
                 || !message.getHistory().isEmpty()
                 || !message.getNextHistory().isEmpty();
-        return new MemberLog(
-                NodeId.of(message.getId()),
-                hasEntries,
-                message.hasHistory() ? message.getHistory() : null,
-                message.getNextHistory(),
-                message.getMembersList().stream()
+        return MemberLog.newBuilder(NodeId.of(message.getId()))
+                .hasEntries(hasEntries)
+                .history(message.hasHistory() ? message.getHistory() : null)
+                .nextHistory(message.getNextHistory())
+                .members(message.getMembersList().stream()
                         .map(member -> NodeId.of(member.getId()))
-                        .collect(Collectors.toSet()),
-                !message.getLeader().isEmpty(),
-                message.getHasRequester(),
-                message.getRequesterIndex() - 1,
-                message.getAbstains(),
-                message.getCommitsList().stream()
+                        .collect(Collectors.toSet()))
+                .hasLeader(!message.getLeader().isEmpty())
+                .hasRequester(message.getHasRequester())
+                .requesterIndex(message.getRequesterIndex() - 1)
+                .abstains(message.getAbstains())
+                .commits(message.getCommitsList().stream()
                         .limit(MemberLog.MAX_COMMITS)
                         .map(commit ->
                                 new MemberLog.Commit(commit.getTerm(), commit.getIndex(), commit.getFingerprint()))
-                        .toList(),
-                message.getMembersList().stream()
+                        .toList())
+                .listeners(message.getMembersList().stream()
                         .filter(MemberProto::getListener)
                         .map(member -> NodeId.of(member.getId()))
-                        .collect(Collectors.toSet()));
+                        .collect(Collectors.toSet()))
+                .build();
     }
 
     static RaftPeer peer(MemberProto member, RaftPeerRole role) {

@@ -60,8 +60,13 @@ final class BootstrapTest {
                     .filter(id -> !id.isEmpty())
                     .map(NodeId::of)
                     .collect(Collectors.toSet());
-            return oldResponse(
-                    member, hasEntries, hasEntries ? HISTORY.toString() : "", "", ids, hasLeader, hasRequester);
+            return MemberLog.newBuilder(member)
+                    .hasEntries(hasEntries)
+                    .history(hasEntries ? HISTORY.toString() : "")
+                    .members(ids)
+                    .hasLeader(hasLeader)
+                    .hasRequester(hasRequester)
+                    .build();
         }
     }
 
@@ -119,18 +124,14 @@ final class BootstrapTest {
         NodeId witness = OTHERS.get(0);
         bootstrap.add(
                 witness,
-                new MemberLog(
-                        witness,
-                        true,
-                        HISTORY.toString(),
-                        "",
-                        Set.copyOf(ALL),
-                        true,
-                        hasWritten,
-                        -1,
-                        false,
-                        List.of(),
-                        listeners));
+                MemberLog.newBuilder(witness)
+                        .hasEntries(true)
+                        .history(HISTORY.toString())
+                        .members(Set.copyOf(ALL))
+                        .hasLeader(true)
+                        .hasRequester(hasWritten)
+                        .listeners(listeners)
+                        .build());
         return bootstrap.decide(true);
     }
 
@@ -184,7 +185,12 @@ final class BootstrapTest {
     void anOlderBuildWithoutALeaderIsAwaitedToo() {
         Bootstrap answers = bootstrap(false);
         Set<NodeId> members = Set.of(SELF, OTHERS.get(0), OTHERS.get(1));
-        answers.add(OTHERS.get(0), oldResponse(OTHERS.get(0), true, null, "", members, false, false));
+        answers.add(
+                OTHERS.get(0),
+                MemberLog.newBuilder(OTHERS.get(0))
+                        .hasEntries(true)
+                        .members(members)
+                        .build());
         answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
 
         assertThat(answers.decide(true).kind()).isEqualTo(Kind.WAITING);
@@ -226,7 +232,7 @@ final class BootstrapTest {
     void aMemberThatCannotTellIfItHasTheGroupHasNotAnswered() {
         Bootstrap answers = bootstrap(false);
         answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
-        answers.add(OTHERS.get(1), oldResponse(OTHERS.get(1), false, null, "", Set.of(), false, false));
+        answers.add(OTHERS.get(1), MemberLog.newBuilder(OTHERS.get(1)).build());
 
         assertThat(answers.decide(false).kind()).isEqualTo(Kind.WAITING);
     }
@@ -237,7 +243,11 @@ final class BootstrapTest {
             Bootstrap answers = bootstrap(joins);
             answers.add(
                     OTHERS.get(0),
-                    oldResponse(OTHERS.get(0), true, null, "", Set.of(SELF, OTHERS.get(0)), true, false));
+                    MemberLog.newBuilder(OTHERS.get(0))
+                            .hasEntries(true)
+                            .members(Set.of(SELF, OTHERS.get(0)))
+                            .hasLeader(true)
+                            .build());
 
             assertThat(answers.decide(true).kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
         }
@@ -263,7 +273,14 @@ final class BootstrapTest {
     @Test
     void aLogWithoutASessionIsNoGroupYet() {
         Bootstrap bootstrap = bootstrap(false);
-        bootstrap.add(OTHERS.get(0), oldResponse(OTHERS.get(0), true, "", "", Set.copyOf(ALL), false, true));
+        bootstrap.add(
+                OTHERS.get(0),
+                MemberLog.newBuilder(OTHERS.get(0))
+                        .hasEntries(true)
+                        .history("")
+                        .members(Set.copyOf(ALL))
+                        .hasRequester(true)
+                        .build());
 
         assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.VOTING);
     }
@@ -293,18 +310,5 @@ final class BootstrapTest {
             seen.add(decision.kind());
         }
         assertThat(seen).isEqualTo(EnumSet.complementOf(EnumSet.of(Kind.RECOVERING)));
-    }
-
-    /** A response with the fields that builds up to 0.2.0 have. */
-    private static MemberLog oldResponse(
-            NodeId id,
-            boolean hasEntries,
-            String history,
-            String nextHistory,
-            Set<NodeId> members,
-            boolean hasLeader,
-            boolean hasRequester) {
-        return new MemberLog(
-                id, hasEntries, history, nextHistory, members, hasLeader, hasRequester, -1, false, List.of(), Set.of());
     }
 }

@@ -12,7 +12,6 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.function.Function;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.UnknownFieldSet;
@@ -212,16 +211,18 @@ class StatusMessagesTest {
         MemberLog log = StatusMessages.decodeLog(StatusMessages.encode(caughtUpExceptFor(Map.of())));
 
         assertThat(log)
-                .isEqualTo(new MemberLog(
-                        NodeId.of("n2"), true, null, "", Set.of(), false, false, -1, false, List.of(), Set.of()));
+                .isEqualTo(
+                        MemberLog.newBuilder(NodeId.of("n2")).hasEntries(true).build());
         assertThat(StatusMessages.decodeLog(StatusMessages.encode(log))).isEqualTo(log);
     }
 
     /** Some older builds count only committed entries, and a restarted member does not know yet what is committed. */
     @Test
     void aMemberThatNamesAHistoryHasTheGroup() {
-        MemberLog restarted = new MemberLog(
-                NodeId.of("n2"), false, "", "a history", Set.of(), false, false, -1, false, List.of(), Set.of());
+        MemberLog restarted = MemberLog.newBuilder(NodeId.of("n2"))
+                .history("")
+                .nextHistory("a history")
+                .build();
 
         assertThat(StatusMessages.decodeLog(StatusMessages.encode(restarted)).hasEntries())
                 .isTrue();

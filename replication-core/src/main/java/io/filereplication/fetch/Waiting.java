@@ -12,36 +12,47 @@ import org.jspecify.annotations.Nullable;
  * Cancellable waiting for one fetch. Each wait is split into short slices, so that a cancellation is noticed quickly.
  * Used by one thread.
  */
-class Waiting {
+final class Waiting {
     private static final Duration SLICE = Duration.ofMillis(100);
 
     private final Scheduler scheduler;
-    private final BooleanSupplier cancelled;
+    private final Check check;
+
+    @FunctionalInterface
+    private interface Check {
+        void run() throws FetchException;
+    }
 
     /** Waits end with {@link FetchException.Kind#CANCELLED} once {@code cancelled} returns true. */
     Waiting(Scheduler scheduler, BooleanSupplier cancelled) {
         this.scheduler = scheduler;
-        this.cancelled = cancelled;
+        this.check = () -> {
+            if (cancelled.getAsBoolean()) {
+                throw new FetchException(FetchException.Kind.CANCELLED, "The fetch was cancelled");
+            }
+        };
+    }
+
+    private Waiting(Check check, Scheduler scheduler) {
+        this.scheduler = scheduler;
+        this.check = check;
     }
 
     /** Returns a waiting that also ends after {@code limit}, because {@code peer} is silent. */
     Waiting atMost(NodeId peer, Duration limit) {
         long begun = nanoTime();
-        return new Waiting(scheduler, cancelled) {
-            @Override
-            void check() throws FetchException {
-                Waiting.this.check();
-                if (nanoTime() - begun >= limit.toNanos()) {
-                    throw new SilentPeerException(peer + " was silent for " + limit);
-                }
-            }
-        };
+        return new Waiting(
+                () -> {
+                    check();
+                    if (nanoTime() - begun >= limit.toNanos()) {
+                        throw new SilentPeerException(peer + " was silent for " + limit);
+                    }
+                },
+                scheduler);
     }
 
     void check() throws FetchException {
-        if (cancelled.getAsBoolean()) {
-            throw new FetchException(FetchException.Kind.CANCELLED, "The fetch was cancelled");
-        }
+        check.run();
     }
 
     long nanoTime() {

@@ -19,7 +19,7 @@ import org.slf4j.LoggerFactory;
  * Has the store rename kept files to their paths, in one switch. The workers that fetch do not publish, because the files of a change must appear
  * together, and many files can share one fsync. Blocks on the disk, and has no state.
  */
-record PublishWorker(PullParts parts) {
+final class PublishWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PublishWorker.class);
     private static final Outcome NOT_BEGUN = new Outcome(LocalFiles.Result.NOT_BEGUN, null);
 
@@ -31,13 +31,21 @@ record PublishWorker(PullParts parts) {
      */
     record Result(Map<FileEntry, Outcome> outcomes, List<FilePath> removed, boolean isComplete, long begunNanos) {}
 
+    private final PullParts parts;
+    private final LocalFiles files;
+
+    PublishWorker(PullParts parts) {
+        this.parts = parts;
+        this.files = parts.files();
+    }
+
     static String describe(StorageException failure) {
         return "cannot publish the file: " + failure.getMessage();
     }
 
     /** Publishes files that wait for no other. The store checks the manifest again for each. Calls {@code report} once, whatever happens. */
     void publish(List<FileEntry> entries, Consumer<Result> report) {
-        run(entries, List.of(), () -> parts.files().publish(entries), report);
+        run(entries, List.of(), () -> files.publish(entries), report);
     }
 
     /** Publishes the files of a change and removes its deleted ones, all or none. Calls {@code report} once, whatever happens. */
@@ -47,8 +55,7 @@ record PublishWorker(PullParts parts) {
         run(
                 entries,
                 deleted,
-                () -> parts.files()
-                        .change(entries, deleted, () -> parts.changes().isUnfinished(change)),
+                () -> files.change(entries, deleted, () -> parts.changes().isUnfinished(change)),
                 report);
     }
 
@@ -81,8 +88,7 @@ record PublishWorker(PullParts parts) {
         }
         boolean isComplete = changed.hasChanged()
                 && outcomes.values().stream().allMatch(Outcome::isAtPath)
-                && (parts.files().distrust() != null
-                        || deleted.stream().allMatch(path -> parts.files().published(path) == null));
+                && (files.distrust() != null || deleted.stream().allMatch(path -> files.published(path) == null));
         return new Result(
                 outcomes, changed.removed().stream().map(PublishedFile::path).toList(), isComplete, begun);
     }

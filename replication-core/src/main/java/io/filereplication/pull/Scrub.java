@@ -8,6 +8,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
 import java.time.Duration;
+import java.time.InstantSource;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -30,7 +31,9 @@ final class Scrub {
 
     private final PullerConfig config;
     private final LocalFiles files;
+    private final InstantSource wallClock;
     private final NodeLog log;
+    private final Counters counters;
     private final Jitter jitter;
     private final Owner owner;
     private final PullParts parts;
@@ -48,7 +51,9 @@ final class Scrub {
         this.parts = parts;
         this.config = parts.config();
         this.files = parts.files();
+        this.wallClock = parts.wallClock();
         this.log = parts.log();
+        this.counters = parts.counters();
         this.jitter = parts.jitter();
         this.owner = parts.owner();
         this.pulls = pulls;
@@ -71,7 +76,7 @@ final class Scrub {
         if (last == null) {
             // Store a backdated start time. Otherwise a process that restarts often would never begin a scrub.
             Duration first = jitter.apply(interval.dividedBy(FIRST_WITHIN));
-            begunMillis = parts.wallClock().millis() - interval.minus(first).toMillis();
+            begunMillis = wallClock.millis() - interval.minus(first).toMillis();
             save();
             stepAfter(first);
             return;
@@ -81,7 +86,7 @@ final class Scrub {
         running = !last.finished();
         Duration soonest = jitter.apply(interval.dividedBy(RESUMED_WITHIN));
         // If the clock was set back, the next scrub must still begin within the interval.
-        Duration passed = Duration.ofMillis(Math.max(0, parts.wallClock().millis() - begunMillis));
+        Duration passed = Duration.ofMillis(Math.max(0, wallClock.millis() - begunMillis));
         Duration left = jitter.apply(interval).minus(passed);
         stepAfter(running || left.compareTo(soonest) < 0 ? soonest : left);
     }
@@ -102,7 +107,7 @@ final class Scrub {
     private void scrubOne() throws InterruptedException {
         if (!running) {
             running = true;
-            begunMillis = parts.wallClock().millis();
+            begunMillis = wallClock.millis();
             cursor = null;
             save();
         }
@@ -120,7 +125,7 @@ final class Scrub {
             try {
                 scrub(entry);
             } catch (StorageException e) {
-                parts.counters().storageFailure(LOG, "cannot scrub {}; the next scrub tries again", entry.version(), e);
+                counters.storageFailure(LOG, "cannot scrub {}; the next scrub tries again", entry.version(), e);
             }
         }
         cursor = path;
@@ -136,7 +141,7 @@ final class Scrub {
         try {
             files.recordScrub(new Progress(begunMillis, !running, cursor).text());
         } catch (StorageException e) {
-            parts.counters().storageFailure(LOG, "cannot save the progress of the scrub", e);
+            counters.storageFailure(LOG, "cannot save the progress of the scrub", e);
         }
     }
 
@@ -165,7 +170,7 @@ final class Scrub {
             if (Thread.currentThread().isInterrupted()) {
                 throw e;
             }
-            parts.counters().storageFailure(LOG, "cannot read {}", entry.version(), e);
+            counters.storageFailure(LOG, "cannot read {}", entry.version(), e);
             return false;
         }
     }

@@ -25,7 +25,7 @@ final class Permits {
         }
         taken++;
         byPeer.put(peer, ofPeer + 1);
-        return () -> leave(peer);
+        return new Permit(peer);
     }
 
     synchronized int taken() {
@@ -38,8 +38,16 @@ final class Permits {
     }
 
     /** One permit. Closing it returns the permit. Close it once. */
-    interface Permit extends AutoCloseable {
+    final class Permit implements AutoCloseable {
+        private final NodeId peer;
+
+        private Permit(NodeId peer) {
+            this.peer = peer;
+        }
+
         @Override
-        void close();
+        public void close() {
+            leave(peer);
+        }
     }
 }

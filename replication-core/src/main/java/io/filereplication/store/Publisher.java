@@ -42,6 +42,7 @@ final class Publisher {
     private final ManifestView manifest;
     private final Journal journal;
     private final KeptFiles kept;
+    private final ForeignFiles foreign;
     private final Contents contents;
     private final Reuse reuse;
     private final Leftovers leftovers;
@@ -57,6 +58,7 @@ final class Publisher {
         this.manifest = parts.manifest();
         this.journal = parts.journal();
         this.kept = parts.kept();
+        this.foreign = parts.foreign();
         this.log = parts.log();
         this.switching = parts.switching();
         this.contents = contents;
@@ -328,7 +330,7 @@ final class Publisher {
      * is no repair, and its caller may be the one that has the registration open.
      */
     private boolean undoesRegistration(FileEntry entry) {
-        if (!parts.foreign().isBeingRegistered(entry.path())) {
+        if (!foreign.isBeingRegistered(entry.path())) {
             return false;
         }
         PublishedFile known = journal.get(entry.path());
@@ -407,7 +409,7 @@ final class Publisher {
         for (FileEntry deleted : versions) {
             // The first hash tells which version can match.
             if (leftovers.mayBe(deleted, seen)
-                    && !parts.foreign().isOther(path, deleted.sha256(), seen.stamp())
+                    && !foreign.isOther(path, deleted.sha256(), seen.stamp())
                     && contents.verify(deleted, 0) == Presence.HERE) {
                 return;
             }
@@ -436,7 +438,7 @@ final class Publisher {
             return true;
         }
         boolean isOther = !registered.hasContentOf(known.entry())
-                || parts.foreign().isOther(known.path(), registered.sha256(), known.stamp());
+                || foreign.isOther(known.path(), registered.sha256(), known.stamp());
         // A wanted new content replaces this copy by a rename. Until then, this copy may be the last one.
         return isOther && !parts.host().wanted().wants(registered);
     }
@@ -524,7 +526,7 @@ final class Publisher {
         }
 
         private @Nullable FileStamp placedStamp() throws StorageException {
-            FileStamp placed = parts.foreign().stampOf(entry);
+            FileStamp placed = foreign.stampOf(entry);
             Seen seen = placed == null ? null : disk.stat(entry.path().value());
             return seen != null && seen.stamp().equals(placed) ? placed : null;
         }

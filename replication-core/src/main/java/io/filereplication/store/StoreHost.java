@@ -8,6 +8,7 @@ import io.filereplication.NodeId;
 import io.filereplication.time.Scheduler;
 import java.time.InstantSource;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.LongFunction;
 import java.util.function.LongSupplier;
@@ -35,6 +36,17 @@ public record StoreHost(
         LongFunction<CompletableFuture<?>> endRound,
         Scheduler scheduler,
         InstantSource clock) {
+    public StoreHost {
+        Objects.requireNonNull(group, "group");
+        Objects.requireNonNull(self, "self");
+        Objects.requireNonNull(manifest, "manifest");
+        Objects.requireNonNull(wanted, "wanted");
+        Objects.requireNonNull(round, "round");
+        Objects.requireNonNull(endRound, "endRound");
+        Objects.requireNonNull(scheduler, "scheduler");
+        Objects.requireNonNull(clock, "clock");
+    }
+
     /** Creates a host whose rounds are those of the manifest. */
     public StoreHost(
             GroupId group,

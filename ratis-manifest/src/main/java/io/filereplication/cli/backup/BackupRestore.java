@@ -207,7 +207,7 @@ final class BackupRestore {
     /** Says so if the backup's prefix is the name of a directory, but files beside that directory are deleted too. */
     private void warnIfAmbiguous(Commit commit) throws CommandFailure, IOException {
         String prefix = backup.prefix();
-        boolean isNamed = !paths.named.isEmpty() && paths.named.stream().allMatch(path -> path.startsWith(prefix));
+        boolean isNamed = !paths.named().isEmpty() && paths.named().stream().allMatch(path -> path.startsWith(prefix));
         if (beside == 0 || isNamed || !Files.exists(backup.directory().resolve(prefix))) {
             return;
         }

@@ -39,12 +39,12 @@ final class BackupSource implements Comparison.Source<FileEntry> {
     BackupSource(Backup backup, RestoredPaths paths, @Nullable String to) throws CommandFailure {
         this.backup = backup;
         this.paths = paths;
-        if (to != null && paths.named.size() > 1) {
+        if (to != null && paths.named().size() > 1) {
             throw ExitCode.USAGE.because("--to renames only one PATH: restore the paths one at a time");
         }
-        oldStart = to == null || paths.named.isEmpty()
+        oldStart = to == null || paths.named().isEmpty()
                 ? ""
-                : paths.named.iterator().next();
+                : paths.named().iterator().next();
         isOneFile = !oldStart.isEmpty() && !RestoredPaths.isDirectory(oldStart);
         newStart = to == null ? "" : newStart(to);
     }
@@ -92,8 +92,8 @@ final class BackupSource implements Comparison.Source<FileEntry> {
     }
 
     private void requireAllMatched() throws CommandFailure {
-        if (!paths.unmatched.isEmpty()) {
-            String path = paths.unmatched.iterator().next();
+        if (!paths.unmatched().isEmpty()) {
+            String path = paths.unmatched().iterator().next();
             boolean isDirectory = paths.lacksSlash(path);
             throw ExitCode.NOT_FOUND.because(
                     "The backup " + backup.directory() + " has no " + (isDirectory ? "file " : "") + path
@@ -140,7 +140,7 @@ final class BackupSource implements Comparison.Source<FileEntry> {
 
         Pages(ControlCommand command) {
             this.command = command;
-            if (paths.named.isEmpty()) {
+            if (paths.named().isEmpty()) {
                 ranges.add(new Range(newStart + backup.prefix(), false));
             } else if (!newStart.isEmpty()) {
                 ranges.add(new Range(newStart, isOneFile));

@@ -50,18 +50,18 @@ final class KeptRestore {
         this.streams = command.streams;
         this.paths = paths;
         this.now = now;
-        this.unrestored = new LinkedHashSet<>(paths.named);
-        if (paths.named.size() > Change.MAX_OPERATIONS) {
-            throw ExitCode.USAGE.because(paths.named.size() + " paths are more than the limit of "
+        this.unrestored = new LinkedHashSet<>(paths.named());
+        if (paths.named().size() > Change.MAX_OPERATIONS) {
+            throw ExitCode.USAGE.because(paths.named().size() + " paths are more than the limit of "
                     + Change.MAX_OPERATIONS + ": name their directory, with a '/' at its end");
         }
-        if (command.version != null && (paths.named.size() > 1 || hasDirectory())) {
+        if (command.version != null && (paths.named().size() > 1 || hasDirectory())) {
             throw ExitCode.USAGE.because("--from-version selects a version of one file: name only that file");
         }
     }
 
     private boolean hasDirectory() {
-        return paths.named.stream().anyMatch(RestoredPaths::isDirectory);
+        return paths.named().stream().anyMatch(RestoredPaths::isDirectory);
     }
 
     int run(Commit commit) throws CommandFailure, IOException {
@@ -88,7 +88,7 @@ final class KeptRestore {
             throw ExitCode.USAGE.because(
                     "The node has an older release, which restores only deleted files: name each file, and give no options");
         }
-        for (String path : paths.named) {
+        for (String path : paths.named()) {
             commit.add(Operation.restoreDeleted(Paths.file(path), command.replace));
         }
         return commit.run(command);
@@ -122,7 +122,7 @@ final class KeptRestore {
         if (!paths.match(path) || chosen == null || outdated.contains(path)) {
             return;
         }
-        boolean isNamed = paths.named.contains(path.value());
+        boolean isNamed = paths.named().contains(path.value());
         FileEntry present = chosen.present();
         if (present != null && !command.replace) {
             if (isNamed) {
@@ -185,10 +185,10 @@ final class KeptRestore {
         if (command.replace) {
             words.add("--replace");
         }
-        if (paths.named.stream().anyMatch(path -> path.startsWith("-"))) {
+        if (paths.named().stream().anyMatch(path -> path.startsWith("-"))) {
             words.add("--");
         }
-        words.addAll(paths.named);
+        words.addAll(paths.named());
         return "To undo only the last removal (" + Amounts.files(last.files())
                 + "), use this command instead: fr restore " + last.bounds() + " " + Arguments.forShell(words);
     }

@@ -131,7 +131,7 @@ public final class RestoreCommand extends ControlCommand {
         if (from == null) {
             return new KeptRestore(this, chosen, Instant.now()).run(commit);
         }
-        BackupChoice choice = BackupChoice.of(from, chosen.named, Instant.now());
+        BackupChoice choice = BackupChoice.of(from, chosen.named(), Instant.now());
         return new BackupRestore(this, choice, chosen).run(commit);
     }
 

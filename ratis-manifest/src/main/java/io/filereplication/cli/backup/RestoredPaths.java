@@ -12,10 +12,8 @@ import java.util.Set;
 
 /** The arguments of {@code restore}: paths of files, and of directories, which end with '/'. No argument chooses everything. Not thread-safe. */
 final class RestoredPaths {
-    final Set<String> named;
-    /** The arguments that have chosen nothing so far. */
-    final Set<String> unmatched;
-
+    private final Set<String> named;
+    private final Set<String> unmatched;
     private final Set<String> withoutSlash = new LinkedHashSet<>();
 
     RestoredPaths(List<String> arguments) throws CommandFailure {
@@ -28,6 +26,10 @@ final class RestoredPaths {
 
     static boolean isDirectory(String argument) {
         return argument.endsWith("/");
+    }
+
+    Set<String> named() {
+        return named;
     }
 
     /** The arguments that lie in no other one, in the order of the paths that they choose. */
@@ -67,6 +69,11 @@ final class RestoredPaths {
             }
         }
         return isChosen;
+    }
+
+    /** The arguments that have chosen nothing so far. */
+    Set<String> unmatched() {
+        return unmatched;
     }
 
     /** Returns true if {@link #match} has seen a path below {@code argument}, which names a file. */

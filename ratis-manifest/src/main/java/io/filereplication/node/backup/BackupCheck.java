@@ -16,7 +16,6 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
-import org.apache.ratis.util.function.CheckedConsumer;
 
 /**
  * Compares files of backups with their entries, by hashing. Sizes and times prove nothing, because a disk changes bytes without them. A
@@ -40,14 +39,19 @@ public final class BackupCheck {
         }
     }
 
+    /** Receives the number of bytes after each read. May cancel the check. */
+    @FunctionalInterface
+    public interface Listener {
+        void read(long bytes) throws IOException;
+    }
+
     private record Inode(Object key, Sha256 sha256) {}
 
     private final byte[] buffer = new byte[BUFFER_BYTES];
     private final Map<Inode, Found> remembered = new HashMap<>();
-    private final CheckedConsumer<Long, IOException> listener;
+    private final Listener listener;
 
-    /** {@code listener} receives the number of bytes after each read, and may cancel the check. */
-    public BackupCheck(CheckedConsumer<Long, IOException> listener) {
+    public BackupCheck(Listener listener) {
         this.listener = listener;
     }
 
@@ -76,7 +80,7 @@ public final class BackupCheck {
         Inode inode = new Inode(key, entry.sha256());
         Found found = remembered.get(inode);
         if (found != null) {
-            listener.accept(entry.sizeBytes());
+            listener.read(entry.sizeBytes());
             return found;
         }
         found = check(file, entry);
@@ -111,7 +115,7 @@ public final class BackupCheck {
         try (InputStream in = Files.newInputStream(file)) {
             Sha256 sha256 = FileHasher.sha256(in, buffer, read -> {
                 isListening.set(true);
-                listener.accept((long) read);
+                listener.read(read);
                 isListening.set(false);
             });
             return sha256.equals(entry.sha256()) ? Found.INTACT : Found.DAMAGED;

@@ -22,7 +22,6 @@ import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
-import org.apache.ratis.util.function.CheckedConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -52,8 +51,14 @@ public final class ControlServer implements AutoCloseable {
     private final UserPrincipal owner;
     private final String name;
     private final Scheduler scheduler;
-    private final CheckedConsumer<SocketChannel, IOException> commands;
+    private final Commands commands;
     private final Set<SocketChannel> connections = ConcurrentHashMap.newKeySet();
+
+    /** Handles a connection until it ends. */
+    @FunctionalInterface
+    interface Commands {
+        void serve(SocketChannel connection) throws IOException;
+    }
 
     private ControlServer(
             Path path,
@@ -61,7 +66,7 @@ public final class ControlServer implements AutoCloseable {
             UserPrincipal owner,
             String name,
             Scheduler scheduler,
-            CheckedConsumer<SocketChannel, IOException> commands) {
+            Commands commands) {
         this.path = path;
         this.server = server;
         this.owner = owner;
@@ -95,10 +100,9 @@ public final class ControlServer implements AutoCloseable {
 
     /**
      * Listens at {@code path}. {@code scheduler} needs one worker more than {@value #CONNECTIONS}, and is closed with this
-     * server. {@code name} is used in log lines. {@code commands} handles a connection until it ends.
+     * server. {@code name} is used in log lines.
      */
-    public static ControlServer listen(
-            Path path, String name, Scheduler scheduler, CheckedConsumer<SocketChannel, IOException> commands)
+    public static ControlServer listen(Path path, String name, Scheduler scheduler, Commands commands)
             throws CommandFailure, IOException {
         ServerSocketChannel listening = ControlSocket.listen(path);
         try {
@@ -202,7 +206,7 @@ public final class ControlServer implements AutoCloseable {
 
     private void serve(SocketChannel connection) {
         try (connection) {
-            commands.accept(connection);
+            commands.serve(connection);
         } catch (IOException e) {
             LOG.debug("{}: a connection to a command broke", this, e);
         } finally {

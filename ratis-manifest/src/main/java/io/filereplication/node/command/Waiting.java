@@ -19,7 +19,6 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Collectors;
-import org.apache.ratis.util.function.CheckedSupplier;
 
 /**
  * Waits for a future that depends on the cluster. After a few seconds without progress, sends the reason to the
@@ -40,6 +39,12 @@ final class Waiting {
         this.conversation = conversation;
     }
 
+    /** Returns the number of finished steps, and may report it as progress. */
+    @FunctionalInterface
+    interface Steps {
+        long done() throws IOException;
+    }
+
     /** Waits until this node has applied everything that is committed. For a command that has done nothing yet. */
     void awaitCurrent() throws InterruptedException, IOException, CommandFailure {
         try {
@@ -51,19 +56,18 @@ final class Waiting {
 
     /** Returns the result of {@code future}, which the cluster completes. */
     <T> T await(CompletableFuture<T> future) throws InterruptedException, ExecutionException, IOException {
-        return await(future, () -> 0L);
+        return await(future, () -> 0);
     }
 
-    /** Waits without a timeout, and reports the reason whenever the number of finished {@code steps} stops growing. The supplier may report progress. */
-    <T> T await(CompletableFuture<T> future, CheckedSupplier<Long, IOException> steps)
-            throws InterruptedException, ExecutionException, IOException {
+    /** Waits without a timeout, and reports the reason whenever {@code steps} stop growing. */
+    <T> T await(CompletableFuture<T> future, Steps steps) throws InterruptedException, ExecutionException, IOException {
         long last = 0;
         Deadline silence = conversation.deadline(SILENCE);
         while (true) {
             try {
                 return future.get(Conversation.PROGRESS_INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
             } catch (TimeoutException e) {
-                long now = steps.get();
+                long now = steps.done();
                 if (now != last) {
                     last = now;
                     silence = conversation.deadline(SILENCE);
