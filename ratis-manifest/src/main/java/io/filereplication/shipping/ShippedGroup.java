@@ -3,6 +3,7 @@ package io.filereplication.shipping;
 import io.filereplication.Problem;
 import io.filereplication.SnapshotId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
 import java.time.Duration;
@@ -46,7 +47,10 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
 
     private record Opened(
             RaftServer server,
-            SnapshotParts parts,
+            Scheduler scheduler,
+            LeaderCheck leader,
+            NodeLog log,
+            Runnable closeParts,
             NotificationHandler notifications,
             SnapshotInstaller installer,
             CatchUpLease lease,
@@ -89,8 +93,8 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
             now.lease().begin(loaded);
         }
         opened = now;
-        now.parts().scheduler().executeSoon(now.installer()::deleteDiscarded);
-        now.parts().scheduler().executeSoon(this::poll);
+        now.scheduler().executeSoon(now.installer()::deleteDiscarded);
+        now.scheduler().executeSoon(this::poll);
         return installation;
     }
 
@@ -104,7 +108,10 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
                 new SnapshotPublisher(own, application, directories.files(), parts, installer, history);
         return new Opened(
                 server,
-                parts,
+                parts.scheduler(),
+                parts.leader(),
+                parts.log(),
+                parts.close(),
                 new NotificationHandler(application, parts, installer, history),
                 installer,
                 lease,
@@ -123,7 +130,7 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     /** Finds changes that nobody reports: the log continues without the download, this member has caught up, a snapshot was written in the background. */
     private void poll() {
         Opened now = opened();
-        now.parts().scheduler().executeAgain(POLL_INTERVAL, this::poll);
+        now.scheduler().executeAgain(POLL_INTERVAL, this::poll);
         RaftServer.Division division = division(now.server());
         if (division != null) {
             now.notifications().dropObsoleteDownload(division.getRaftLog());
@@ -146,7 +153,7 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     void onHeartbeat(AppendEntriesRequestProto heartbeat) {
         Opened now = opened;
         if (now != null) {
-            now.parts().leader().onHeartbeat(heartbeat);
+            now.leader().onHeartbeat(heartbeat);
         }
     }
 
@@ -220,7 +227,7 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     }
 
     NodeLog log() {
-        return opened().parts().log();
+        return opened().log();
     }
 
     /** Call this before the state machine closes, which may delete its files. */
@@ -234,7 +241,7 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     void close() {
         Opened now = opened;
         if (now != null) {
-            now.parts().close().run();
+            now.closeParts().run();
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.filereplication.pull;
 
+import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
@@ -24,6 +25,7 @@ final class MemberWatch {
     }
 
     private final PullParts parts;
+    private final Membership membership;
     private final Runnable retryAll;
     private final BooleanSupplier arePullsWaiting;
     private final Owner.Slot slot;
@@ -34,6 +36,7 @@ final class MemberWatch {
 
     MemberWatch(PullParts parts, Runnable retryAll, BooleanSupplier arePullsWaiting) {
         this.parts = parts;
+        this.membership = parts.peers().membership();
         this.retryAll = retryAll;
         this.arePullsWaiting = arePullsWaiting;
         this.slot = parts.owner().newSlot();
@@ -42,7 +45,7 @@ final class MemberWatch {
     /** The current members; empty if they are unknown. On a worker. */
     Set<NodeId> read() {
         try {
-            return Set.copyOf(parts.peers().membership().members());
+            return Set.copyOf(membership.members());
         } catch (RuntimeException e) {
             parts.log().error(LOG, "cannot read the list of members", e);
             return Set.of();

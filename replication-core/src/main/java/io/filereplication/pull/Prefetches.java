@@ -12,8 +12,10 @@ import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
+import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.ResumableFile;
+import io.filereplication.fetch.Routes;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -57,6 +59,8 @@ final class Prefetches {
     private static final Duration RELAY_POLL = Duration.ofMillis(10);
 
     private final PullParts parts;
+    private final Fetcher fetcher;
+    private final @Nullable Routes routes;
     private final Owner owner;
     private final BooleanSupplier isStopped;
     private final Predicate<FileEntry> hasPull;
@@ -74,6 +78,8 @@ final class Prefetches {
     /** {@code hasPull} tells if a pull has the path and the origin of an entry. */
     Prefetches(PullParts parts, BooleanSupplier isStopped, Predicate<FileEntry> hasPull) {
         this.parts = parts;
+        this.fetcher = parts.peers().fetcher();
+        this.routes = parts.peers().routes();
         this.owner = parts.owner();
         this.isStopped = isStopped;
         this.hasPull = hasPull;
@@ -81,7 +87,7 @@ final class Prefetches {
 
     /** Responds to the offer of an upload, whose digest is its id. On the owner. */
     HoldAnswer onOffered(FileEntry offer, long offeredBytes) {
-        if (parts.peers().routes() == null) {
+        if (routes == null) {
             return HoldAnswer.NOT_WANTED;
         }
         Prefetch prefetch = current.get(new Key(offer));
@@ -94,7 +100,7 @@ final class Prefetches {
             if (prefetch != null) {
                 drop(prefetch);
             }
-            prefetch = new Prefetch(offer, parts.peers().routes().chain());
+            prefetch = new Prefetch(offer, routes.chain());
             current.put(new Key(offer), prefetch);
             open.add(prefetch);
             expireLater(prefetch);
@@ -254,10 +260,8 @@ final class Prefetches {
         private boolean fetch(NodeId peer) throws StorageException, InterruptedException {
             long begun = parts.nanoTime();
             while (true) {
-                FetchOutcome outcome = parts.peers()
-                        .fetcher()
-                        .fetch(peer, List.of(item(peer).upTo(() -> end)))
-                        .get(0);
+                FetchOutcome outcome =
+                        fetcher.fetch(peer, List.of(item(peer).upTo(() -> end))).get(0);
                 if (lacksSpace) {
                     discard();
                     return true;
@@ -272,7 +276,7 @@ final class Prefetches {
                 if (kind == FetchException.Kind.CHECKSUM_MISMATCH || kind == FetchException.Kind.BAD_OFFSET) {
                     parts.counters().failureOf(peer, kind);
                     discard();
-                    parts.peers().fetcher().reportMismatch(peer, upload);
+                    fetcher.reportMismatch(peer, upload);
                 }
                 boolean hasNotBegun = kind == FetchException.Kind.FILE_NOT_ON_PEER
                         && receivedBytes == 0

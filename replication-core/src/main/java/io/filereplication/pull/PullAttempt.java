@@ -45,6 +45,8 @@ final class PullAttempt {
     private static final Logger LOG = LoggerFactory.getLogger(PullAttempt.class);
 
     private final PullParts parts;
+    private final Fetcher fetcher;
+    private final @Nullable Routes routes;
     private final Job.Item item;
     private final FileEntry entry;
     /** The peers to try, in order. */
@@ -80,12 +82,13 @@ final class PullAttempt {
      */
     PullAttempt(PullParts parts, Job.Item item, List<NodeId> candidates, boolean isRelayed) {
         this.parts = parts;
+        this.fetcher = parts.peers().fetcher();
+        this.routes = parts.peers().routes();
         this.item = item;
         this.entry = item.entry();
         this.sentBadBytes = new HashSet<>(item.findings().sentBadBytes());
         this.withoutFile = new HashSet<>(item.findings().withoutFile());
         this.fromPeer = item.findings().fromPeer();
-        Routes routes = parts.peers().routes();
         this.relaying = routes != null && isRelayed
                 ? new Relaying(routes, parts.scheduler(), parts.owner(), entry, candidates)
                 : null;
@@ -147,7 +150,6 @@ final class PullAttempt {
     }
 
     private void offerToLaterMembers(PartialFile partial) {
-        Routes routes = parts.peers().routes();
         if (routes != null && relaying != null) {
             arrival = partial.relay(peer -> routes.chain().feeds(peer, entry.originNodeId()));
         }
@@ -231,7 +233,8 @@ final class PullAttempt {
                 items.add(attempt.item(
                         peer, review == null || attempt.relaying == null ? null : attempt.relaying.join(review)));
             }
-            outcomes = parts.peers().fetcher().fetch(peer, items);
+            Fetcher fetcher = parts.peers().fetcher();
+            outcomes = fetcher.fetch(peer, items);
         } finally {
             parts.counters().transferEnded(attempts.get(0).entry);
         }
@@ -285,7 +288,6 @@ final class PullAttempt {
 
     /** After a failure, one peer at a time sends the file, so that a second failure has one cause. */
     private @Nullable Stripes stripes(NodeId peer) {
-        Routes routes = parts.peers().routes();
         if (routes == null || PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
             return null;
         }
@@ -377,7 +379,7 @@ final class PullAttempt {
             sentBadBytes.retainAll(Set.of(peer));
         }
         end(Verdict.FAILED, peer + " sent corrupt bytes");
-        parts.peers().fetcher().reportMismatch(peer, entry);
+        fetcher.reportMismatch(peer, entry);
     }
 
     // Step 3: the verdict.

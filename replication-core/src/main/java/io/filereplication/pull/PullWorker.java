@@ -3,6 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
+import io.filereplication.PeerResolver;
 import io.filereplication.StorageException;
 import io.filereplication.fetch.Routes;
 import io.filereplication.pull.Job.Item;
@@ -39,6 +40,7 @@ final class PullWorker {
     private static final long AS_FAST_AS_THE_DISK = 0;
 
     private final PullParts parts;
+    private final PeerResolver resolver;
     private final Prefetches prefetches;
     private final LocalFiles files;
     private final @Nullable Routes routes;
@@ -55,6 +57,7 @@ final class PullWorker {
 
     PullWorker(PullParts parts, Prefetches prefetches, Supplier<Set<NodeId>> members, Consumer<List<Result>> report) {
         this.parts = parts;
+        this.resolver = parts.peers().resolver();
         this.prefetches = prefetches;
         this.files = parts.files();
         this.routes = parts.peers().routes();
@@ -139,7 +142,7 @@ final class PullWorker {
 
     private List<NodeId> candidates(FileEntry entry) {
         try {
-            return List.copyOf(parts.peers().resolver().candidates(entry.originNodeId(), entry.path()));
+            return List.copyOf(resolver.candidates(entry.originNodeId(), entry.path()));
         } catch (Throwable e) { // also null, and errors in the application's code
             parts.log().error(LOG, "the peer resolver failed for {}", entry.version(), e);
             return List.of();

@@ -3,6 +3,7 @@ package io.filereplication.store;
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Names;
+import io.filereplication.time.Scheduler;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
@@ -21,12 +22,14 @@ final class ChangedAttributes {
     private static final int MAX_WAITING = 16_384;
 
     private final StoreParts parts;
+    private final Scheduler scheduler;
     private final Journal journal;
     /** The newest entries, by their name in {@code kept/}. Guarded by this. */
     private Map<String, FileEntry> waiting = new LinkedHashMap<>();
 
     ChangedAttributes(StoreParts parts) {
         this.parts = parts;
+        this.scheduler = parts.host().scheduler();
         this.journal = parts.journal();
     }
 
@@ -40,7 +43,7 @@ final class ChangedAttributes {
             }
         }
         if (isFirst) {
-            parts.host().scheduler().executeSoon(() -> parts.runBetweenSwitches(this::record));
+            scheduler.executeSoon(() -> parts.runBetweenSwitches(this::record));
         }
     }
 

@@ -16,6 +16,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.store.Kept.Trust;
 import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.StoreHost.Wanted;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -35,6 +36,7 @@ final class Contents {
     private static final int READ_BYTES = 256 << 10;
 
     private final StoreParts parts;
+    private final Wanted wanted;
     private final Disk disk;
     private final Journal journal;
     private final KeptFiles kept;
@@ -46,6 +48,7 @@ final class Contents {
 
     Contents(StoreParts parts) {
         this.parts = parts;
+        this.wanted = parts.host().wanted();
         this.disk = parts.disk();
         this.journal = parts.journal();
         this.kept = parts.kept();
@@ -322,7 +325,7 @@ final class Contents {
     private void verifySoon(FileEntry published) {
         FileEntry registered = parts.manifest().get(published.path());
         if (registered != null && registered.hasContentOf(published)) {
-            var unused = parts.host().wanted().verifySoon(registered);
+            var unused = wanted.verifySoon(registered);
         }
     }
 

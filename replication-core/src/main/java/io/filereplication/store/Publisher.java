@@ -15,6 +15,7 @@ import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.LocalFiles.Removal;
 import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.StoreHost.Wanted;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -38,6 +39,7 @@ final class Publisher {
     private static final Logger LOG = LoggerFactory.getLogger(Publisher.class);
 
     private final StoreParts parts;
+    private final Wanted wanted;
     private final Disk disk;
     private final ManifestView manifest;
     private final Journal journal;
@@ -54,6 +56,7 @@ final class Publisher {
 
     Publisher(StoreParts parts, Contents contents, Reuse reuse, Leftovers leftovers, ChangedAttributes attributes) {
         this.parts = parts;
+        this.wanted = parts.host().wanted();
         this.disk = parts.disk();
         this.manifest = parts.manifest();
         this.journal = parts.journal();
@@ -313,9 +316,7 @@ final class Publisher {
         if (registered == null || !registered.hasContentOf(entry)) {
             return Outcome.of(applied >= entry.contentLsn().index() ? Result.SUPERSEDED : Result.POSTPONED);
         }
-        if (undoesRegistration
-                || manifest.isMidChange()
-                || parts.host().wanted().isChanging(entry.path())) {
+        if (undoesRegistration || manifest.isMidChange() || wanted.isChanging(entry.path())) {
             return Outcome.of(Result.POSTPONED);
         }
         try {
@@ -427,7 +428,7 @@ final class Publisher {
         if (manifest.isMidChange()) {
             return Removal.POSTPONED;
         }
-        if (parts.host().wanted().isChanging(path)) {
+        if (wanted.isChanging(path)) {
             return Removal.NOTHING;
         }
         return isSuperfluous(known, registered) ? null : Removal.NOTHING;
@@ -440,7 +441,7 @@ final class Publisher {
         boolean isOther = !registered.hasContentOf(known.entry())
                 || foreign.isOther(known.path(), registered.sha256(), known.stamp());
         // A wanted new content replaces this copy by a rename. Until then, this copy may be the last one.
-        return isOther && !parts.host().wanted().wants(registered);
+        return isOther && !wanted.wants(registered);
     }
 
     /** A kept file that is being published. */

@@ -2,6 +2,7 @@ package io.filereplication.store;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
@@ -12,6 +13,7 @@ import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.PartialFiles;
 import io.filereplication.disk.SpaceReservations.Reservation;
 import io.filereplication.store.LocalFiles.Whole;
+import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -40,6 +42,8 @@ final class Receiver {
     private static final int MAX_FAILED_RELAYS = 4_096;
 
     private final StoreParts parts;
+    private final NodeId self;
+    private final Scheduler scheduler;
     private final Disk disk;
     private final KeptFiles kept;
     private final Contents contents;
@@ -52,6 +56,8 @@ final class Receiver {
 
     Receiver(StoreParts parts, Contents contents, Reuse reuse) {
         this.parts = parts;
+        this.self = parts.host().self();
+        this.scheduler = parts.host().scheduler();
         this.disk = parts.disk();
         this.kept = parts.kept();
         this.contents = contents;
@@ -132,7 +138,7 @@ final class Receiver {
 
     /** See {@link LocalFiles#relayFailed}. */
     synchronized void relayFailed(FileEntry entry) {
-        failedRelays.putIfAbsent(Names.of(entry), parts.host().scheduler().nanoTime());
+        failedRelays.putIfAbsent(Names.of(entry), scheduler.nanoTime());
         if (failedRelays.size() > MAX_FAILED_RELAYS) {
             failedRelays.remove(failedRelays.keySet().iterator().next());
         }
@@ -141,7 +147,7 @@ final class Receiver {
     /** See {@link FileSource#cannotRelay}. */
     synchronized boolean cannotRelay(FilePath path, Sha256 sha256) {
         Long failedNanos = failedRelays.isEmpty() ? null : failedRelays.get(Names.of(path, sha256));
-        return failedNanos != null && parts.host().scheduler().nanoTime() - failedNanos < FAILED_RELAY_TIME.toNanos();
+        return failedNanos != null && scheduler.nanoTime() - failedNanos < FAILED_RELAY_TIME.toNanos();
     }
 
     /** Marks a file that is being relayed as doubtful. It is hashed again when it is complete. */
@@ -163,8 +169,7 @@ final class Receiver {
         try {
             // The link of a move is as good as the published file, which the scrub reads.
             boolean isLink = found.isVerified() && parts.journal().hasInode(entry.sha256(), found.inode());
-            PrefixDigests content = isLink
-                            || found.isVerifiedFor(entry, parts.host().self())
+            PrefixDigests content = isLink || found.isVerifiedFor(entry, self)
                     ? contents.digestsOf(found, entry.path(), entry.sha256())
                     : contents.hash(found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, Contents.NO_PROGRESS);
             if (content != null && reuse.separate(entry, found)) {
@@ -190,7 +195,7 @@ final class Receiver {
             files.forEach(file -> all.add(new Keeping(file)));
             // All fsyncs come first. An fsync of a new file also writes its directory, which each rename would make
             // dirty again.
-            parts.host().scheduler().forEach(all, Store.SYNC_THREADS, Keeping::sync);
+            scheduler.forEach(all, Store.SYNC_THREADS, Keeping::sync);
             all.stream().filter(file -> file.failure.isEmpty()).forEach(Keeping::keep);
             return all.stream().map(file -> file.failure).toList();
         } finally {

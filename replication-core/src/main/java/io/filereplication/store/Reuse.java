@@ -3,6 +3,7 @@ package io.filereplication.store;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import io.filereplication.PrefixHasher;
 import io.filereplication.Sha256;
@@ -70,6 +71,7 @@ final class Reuse {
     private static final Duration PARTS_POLL = Duration.ofMillis(20);
 
     private final StoreParts parts;
+    private final NodeId self;
     private final Disk disk;
     private final Journal journal;
     private final KeptFiles kept;
@@ -84,6 +86,7 @@ final class Reuse {
 
     Reuse(StoreParts parts, Contents contents) {
         this.parts = parts;
+        this.self = parts.host().self();
         this.disk = parts.disk();
         this.journal = parts.journal();
         this.kept = parts.kept();
@@ -193,7 +196,7 @@ final class Reuse {
     /** Nothing reads other kept files, so they may have been damaged long ago. */
     boolean isRegistered(Kept file) {
         FileEntry registered = file.entryIn(parts.manifest());
-        return registered != null && file.isVerifiedFor(registered, parts.host().self());
+        return registered != null && file.isVerifiedFor(registered, self);
     }
 
     private @Nullable Kept link(Part content, FilePath path, Sharing sharing, Predicate<Kept> counts)

@@ -4,6 +4,7 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
+import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
@@ -19,6 +20,7 @@ import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.PartialFiles;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
+import io.filereplication.time.Scheduler;
 import io.filereplication.trash.Trash;
 import io.filereplication.trash.TrashLimits;
 import java.nio.charset.StandardCharsets;
@@ -40,6 +42,7 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -82,6 +85,10 @@ public final class Store implements LocalFiles {
     /** Tests inspect the parts. */
     final StoreParts parts;
 
+    private final LongSupplier currentRound;
+    private final NodeId self;
+    private final Scheduler scheduler;
+
     private final Disk disk;
     private final ManifestView manifest;
     private final Journal journal;
@@ -104,6 +111,9 @@ public final class Store implements LocalFiles {
 
     private Store(StoreParts parts, int maxPuts) {
         this.parts = parts;
+        this.currentRound = parts.host().round();
+        this.self = parts.host().self();
+        this.scheduler = parts.host().scheduler();
         this.disk = parts.disk();
         this.manifest = parts.manifest();
         this.journal = parts.journal();
@@ -583,7 +593,7 @@ public final class Store implements LocalFiles {
     private long promisePublished(FileEntry entry) throws StorageException {
         // Read first: a file that loses its path after this moment is kept as if it had been promised in this round or
         // later.
-        long before = parts.host().round().getAsLong();
+        long before = currentRound.getAsLong();
         PublishedFile file = contents.lookUp(entry) == Presence.HERE ? journal.get(entry.path()) : null;
         if (file == null || !file.has(entry)) {
             return Kept.NEVER;
@@ -608,13 +618,13 @@ public final class Store implements LocalFiles {
     @Override
     public boolean isKept(FileEntry entry) {
         Kept file = kept.get(Names.of(entry));
-        return file != null && file.isKeptFor(entry, parts.host().self());
+        return file != null && file.isKeptFor(entry, self);
     }
 
     @Override
     public boolean isPublishable(FileEntry entry) {
         Kept file = kept.get(Names.of(entry));
-        return file != null && file.isPublishableAs(entry, parts.host().self());
+        return file != null && file.isPublishableAs(entry, self);
     }
 
     @Override
@@ -653,7 +663,7 @@ public final class Store implements LocalFiles {
         List<Kept> unpublished = losses.changed(entries, puts);
         collector.removed(unpublished);
         if (!unpublished.isEmpty() && isRecordDue.compareAndSet(false, true)) {
-            parts.host().scheduler().executeSoon(this::recordLosses);
+            scheduler.executeSoon(this::recordLosses);
         }
     }
 
