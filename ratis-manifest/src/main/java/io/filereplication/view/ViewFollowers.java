@@ -14,22 +14,18 @@ import io.filereplication.time.Backoff;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;
+import io.filereplication.view.ViewLeases.Phase;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
@@ -48,9 +44,6 @@ import org.slf4j.LoggerFactory;
 public final class ViewFollowers implements ManifestListener {
     private static final Logger LOG = LoggerFactory.getLogger(ViewFollowers.class);
     private static final Backoff RETRY = new Backoff(Duration.ofMillis(20), Duration.ofSeconds(1));
-    private static final Duration MIN_REST = Duration.ofMillis(1);
-    /** A follower rests this many times as long as its last pass took, which limits its share of a processor. */
-    private static final int REST_FACTOR = 3;
     /** Waiting for files or for a leader is normal, and is logged only after this time. */
     private static final Duration QUIET_WAIT = Duration.ofMinutes(1);
     /** A shorter failure, such as a burst of slow readers, is not reported as a problem. */
@@ -62,7 +55,8 @@ public final class ViewFollowers implements ManifestListener {
     private final Supplier<CompletableFuture<Long>> barrier;
     private final NodeLog log;
     private final List<Follower> followers = new CopyOnWriteArrayList<>();
-    private volatile boolean isNodeClosed;
+    /** Guarded by this object, so that a new follower cannot miss the close. */
+    private boolean isNodeClosed;
 
     /** Creates one directory, and rejects a place where no view can be. */
     @FunctionalInterface
@@ -120,6 +114,21 @@ public final class ViewFollowers implements ManifestListener {
     private record Attempt(
             long dueNanos, long index, @Nullable StorageException fault) {}
 
+    /** The state of a follower's work on the disk. */
+    private sealed interface State {}
+
+    /** No pass has run yet, or the last one has succeeded. */
+    private record Settled() implements State {}
+
+    /** A pass is running. {@code lastPause} is zero in the first pass of an attempt. */
+    private record Making(Attempt attempt, Duration lastPause) implements State {}
+
+    /** The last pass has failed. The next one follows after {@code pause}, or with the next change. */
+    private record Failed(Attempt attempt, StorageException why, Duration pause) implements State {}
+
+    /** The follower and all its leases are closed, and its directory is deleted. */
+    private record Deleted() implements State {}
+
     /**
      * Creates an instance without followers.
      *
@@ -145,7 +154,12 @@ public final class ViewFollowers implements ManifestListener {
         Objects.requireNonNull(prefix, "prefix");
         PrivateViews views = PrivateViews.create(directory.toAbsolutePath().normalize(), creator, this::warn);
         Follower follower = new Follower(prefix, views, source);
-        followers.add(follower);
+        synchronized (this) {
+            if (isNodeClosed) {
+                follower.leases.nodeClosed();
+            }
+            followers.add(follower);
+        }
         follower.wake();
         return follower;
     }
@@ -208,8 +222,11 @@ public final class ViewFollowers implements ManifestListener {
 
     /** Makes no more views, and waits for those that are being linked. The last views stay until their followers are closed. */
     public void nodeClosed() {
-        isNodeClosed = true;
-        followers.forEach(Follower::pass);
+        synchronized (this) {
+            isNodeClosed = true;
+            followers.forEach(follower -> follower.leases.nodeClosed());
+        }
+        followers.forEach(Follower::passNow);
     }
 
     private boolean tryExecute(Executor executor, Runnable task) {
@@ -222,207 +239,163 @@ public final class ViewFollowers implements ManifestListener {
         }
     }
 
+    /** Runs the passes of one prefix. Its {@link Pacer} decides when, and its {@link ViewLeases} serve the readers. */
     private final class Follower implements FollowedViews {
         private final String prefix;
         private final PrivateViews views;
         private final Source source;
         private final List<Callback> callbacks = new CopyOnWriteArrayList<>();
+        private final ViewLeases leases;
+        /** Null without a timer. */
+        private final @Nullable Pacer pacer;
 
-        /** Held during a pass, but not during a callback. Guards the disk and the fields up to {@link #isDeleted}. */
+        /**
+         * Held during a pass, but not during a callback. Its holder owns the directory and the fields below. An executor
+         * cannot be the owner, because closing deletes the views before it returns, also after the node's threads have ended.
+         */
         private final Lock passing = new ReentrantLock();
 
-        private Duration retryPause = Duration.ZERO;
-        private @Nullable Cancellable retry;
-        private boolean isDeleted;
+        /** The status reads this without the lock. */
+        private volatile State state = new Settled();
 
-        /** Guards the fields up to {@link #readers}. The apply thread takes this lock, so it is not the object that the application holds. */
-        private final Object monitor = new Object();
-        /** True from the start of a pass until the end of the rest that follows it. */
-        private boolean isBusy;
-        /** True if something has changed since the last pass began. */
-        private boolean isDue;
-        /** The time at which {@link #isDue} became true. */
-        private long dueNanos;
-        /** Null after a successful pass. */
-        private @Nullable Attempt attempt;
-        /** The highest log index that a reader has waited for. This node has applied it. */
-        private long wantedIndex = -1;
-        /** The current view has all changes up to this log index, which can be later than the view's own. */
-        private long checkedIndex = -1;
-        /** Is also read without the lock. */
-        private volatile @Nullable Made current;
-        /** The number of leases of each view that has any. Only the current view gets new ones, so an unused view stays unused. */
-        private final Map<Path, Integer> readers = new HashMap<>();
-
-        private volatile boolean isClosed;
-        /** The reason why the last pass made no view. */
-        private volatile @Nullable StorageException failure;
+        private @Nullable Cancellable wakeUp;
 
         Follower(String prefix, PrivateViews views, Source source) {
             this.prefix = prefix;
             this.views = views;
             this.source = source;
+            this.leases = new ViewLeases(prefix, barrier, this::wake, this::viewUnused);
+            this.pacer =
+                    timer == null ? null : new Pacer(timer, task -> tryExecute(threads.own(), task), this::pacedPass);
         }
 
         void wake() {
-            Scheduler rests = timer;
-            if (rests == null) {
-                pass();
-                return;
-            }
-            synchronized (monitor) {
-                dueNanos = isDue ? dueNanos : rests.nanoTime();
-                isDue = true;
-                if (isBusy) {
-                    return;
-                }
-                isBusy = true;
-            }
-            if (!tryExecute(threads.own(), () -> passAndRest(rests))) {
-                rests.schedule(RETRY.max(), this::rested);
+            if (pacer == null) {
+                passNow();
+            } else {
+                pacer.request();
             }
         }
 
-        private void passAndRest(Scheduler rests) {
-            synchronized (monitor) {
-                isDue = false;
-            }
-            long begun = rests.nanoTime();
-            boolean hadView = current != null;
-            try {
-                pass();
-            } finally {
-                // The first view links every file, which says nothing about the cost of the next one.
-                long nanos = hadView || current == null ? rests.nanoTime() - begun : 0;
-                rests.schedule(MIN_REST.plusNanos(REST_FACTOR * nanos), this::rested);
+        private void wakeAfter(Duration pause) {
+            wakeUp = timer == null ? null : timer.schedule(pause, this::wake);
+        }
+
+        private void viewUnused() {
+            if (leases.phase() == Phase.FOLLOWING) {
+                wake();
+            } else {
+                passNow(); // the timer may have ended
             }
         }
 
-        private void rested() {
-            synchronized (monitor) {
-                isBusy = false;
-                if (!isDue) {
-                    return;
-                }
-            }
-            wake();
+        private boolean pacedPass(long dueNanos) {
+            boolean hadView = leases.current() != null;
+            pass(dueNanos);
+            // The first view links every file, which says nothing about the cost of the next one.
+            return hadView || leases.current() == null;
+        }
+
+        void passNow() {
+            pass(nanoTime());
         }
 
         /** Makes a view if one is due. After the close of this follower or of the node, it only deletes views. */
-        void pass() {
+        private void pass(long dueNanos) {
             boolean isNew = false;
             passing.lock();
             try {
-                if (retry != null) {
-                    retry.cancel();
+                if (wakeUp != null) {
+                    wakeUp.cancel();
                 }
-                if (isClosed || isNodeClosed) {
-                    cleanUp();
+                if (leases.phase() == Phase.FOLLOWING) {
+                    isNew = refresh(dueNanos);
                 } else {
-                    isNew = refresh();
+                    cleanUp();
                 }
             } finally {
                 passing.unlock();
             }
-            synchronized (monitor) {
-                monitor.notifyAll();
-            }
+            leases.wakeReaders();
             if (isNew) {
                 callbacks.forEach(Callback::request);
             }
         }
 
-        private Attempt beginPass() {
-            StorageException last = failure;
-            synchronized (monitor) {
-                if (attempt == null) {
-                    attempt = new Attempt(dueNanos, wantedIndex, null);
-                } else if (last != null && last.kind() != StorageException.Kind.BUSY) {
-                    attempt = new Attempt(attempt.dueNanos(), wantedIndex, last); // the source starts anew
-                }
-                return attempt;
-            }
-        }
-
-        private boolean refresh() {
-            Attempt running = beginPass();
+        /** Returns true if there is a new view. */
+        private boolean refresh(long dueNanos) {
+            Making making = nextPass(dueNanos);
+            state = making;
             try {
                 removeUnused();
-                Made before = current;
-                Path directory = views.next();
-                NextView next = () -> {
-                    views.requireBelowLimit();
-                    return directory;
-                };
-                View view = source.make(next, before == null ? null : before.view());
-                synchronized (monitor) {
-                    attempt = null;
-                    checkedIndex = Math.max(checkedIndex, running.index());
-                    if (view != null) {
-                        current = new Made(directory, view);
-                        checkedIndex = Math.max(checkedIndex, view.logIndex());
-                    }
-                }
-                if (view != null) {
-                    removeUnused();
-                }
-                // A view that had to wait has the log index of an earlier pass, and lacks the changes since.
-                boolean isBehind = !retryPause.isZero() || source.isBehind();
-                retry = isBehind && timer != null ? timer.schedule(Duration.ZERO, this::wake) : null;
-                retryPause = Duration.ZERO;
-                failure = null;
-                return view != null;
+                Made made = make();
+                succeeded(making, made);
+                return made != null;
             } catch (StorageException e) {
-                failed(e);
+                failed(making, e);
             } catch (IOException | RuntimeException | Error e) {
-                failed(new StorageException("Cannot make a view in " + views + ": " + Reasons.of(e), e));
+                failed(making, new StorageException("Cannot make a view in " + views + ": " + Reasons.of(e), e));
             }
             return false;
         }
 
-        private void failed(StorageException why) {
-            if (why.kind() != StorageException.Kind.BUSY) {
+        private Making nextPass(long dueNanos) {
+            if (!(state instanceof Failed last)) {
+                return new Making(new Attempt(dueNanos, leases.wantedIndex(), null), Duration.ZERO);
+            }
+            // After a wait, the source continues with its earlier log index. After any other failure, it starts anew.
+            Attempt attempt = last.why().kind() == StorageException.Kind.BUSY
+                    ? last.attempt()
+                    : new Attempt(last.attempt().dueNanos(), leases.wantedIndex(), last.why());
+            return new Making(attempt, last.pause());
+        }
+
+        /** Returns null if the view would equal the current one. */
+        private @Nullable Made make() throws StorageException, IOException {
+            Made before = leases.current();
+            Path directory = views.next();
+            NextView next = () -> {
+                views.requireBelowLimit();
+                return directory;
+            };
+            View view = source.make(next, before == null ? null : before.view());
+            return view == null ? null : new Made(directory, view);
+        }
+
+        private void succeeded(Making making, @Nullable Made made) {
+            state = new Settled();
+            leases.succeeded(making.attempt().index(), made);
+            if (made != null) {
+                removeUnused();
+            }
+            // A view that had to wait has the log index of an earlier pass, and lacks the changes since.
+            if (!making.lastPause().isZero() || source.isBehind()) {
+                wakeAfter(Duration.ZERO);
+            }
+        }
+
+        private void failed(Making making, StorageException why) {
+            Duration pause = RETRY.after(making.lastPause());
+            state = new Failed(making.attempt(), why, pause);
+            boolean isFault = why.kind() != StorageException.Kind.BUSY;
+            if (isFault) {
                 source.close();
                 removeUnused(); // frees the space at once if the disk is full
             }
-            failure = why;
-            if (why.kind() != StorageException.Kind.BUSY || lag().compareTo(QUIET_WAIT) >= 0) {
+            leases.failed(why);
+            if (isFault || lag().compareTo(QUIET_WAIT) >= 0) {
                 log.failure(LOG, "no new view of '{}' was made; will retry. {}", prefix, why.getMessage());
             }
-            retryPause = RETRY.after(retryPause);
-            retry = timer == null ? null : timer.schedule(retryPause, this::wake);
-        }
-
-        Duration lag() {
-            synchronized (monitor) {
-                if (attempt != null) {
-                    return Duration.ofNanos(nanoTime() - attempt.dueNanos());
-                }
-                return isDue ? Duration.ofNanos(nanoTime() - dueNanos) : Duration.ZERO;
-            }
-        }
-
-        Optional<Problem> problem() {
-            StorageException fault;
-            synchronized (monitor) {
-                fault = attempt == null || lag().compareTo(MIN_STALL) < 0 ? null : attempt.fault();
-            }
-            return Optional.ofNullable(fault)
-                    .map(why -> Problem.Code.VIEWS_STALLED
-                            .problem("Readers of '" + prefix + "' get no new view. " + why.getMessage())
-                            .with("prefix", prefix));
+            wakeAfter(pause);
         }
 
         private void cleanUp() {
-            if (isDeleted) {
+            if (state instanceof Deleted) {
                 return;
             }
             source.close();
-            synchronized (monitor) {
-                current = isClosed ? null : current;
-                isDeleted = isClosed && readers.isEmpty();
-            }
-            if (isDeleted) {
+            if (leases.releaseIfClosed()) {
+                state = new Deleted();
                 views.delete();
             } else {
                 removeUnused();
@@ -431,117 +404,46 @@ public final class ViewFollowers implements ManifestListener {
 
         private void removeUnused() {
             try {
-                views.deleteViews(view -> isUsed(view) ? null : source.reuse(view));
+                views.deleteViews(view -> leases.isUsed(view) ? null : source.reuse(view));
             } catch (IOException e) {
                 log.failure(LOG, "cannot delete the old views in {}", views, e);
             }
         }
 
-        private boolean isUsed(Path view) {
-            synchronized (monitor) {
-                return readers.containsKey(view)
-                        || (current != null && current.directory().equals(view));
+        private Optional<Attempt> attempt() {
+            State now = state;
+            if (now instanceof Making making) {
+                return Optional.of(making.attempt());
             }
+            return now instanceof Failed failed ? Optional.of(failed.attempt()) : Optional.empty();
+        }
+
+        private Duration age(Attempt attempt) {
+            return Duration.ofNanos(nanoTime() - attempt.dueNanos());
+        }
+
+        Duration lag() {
+            Duration delay = pacer == null ? Duration.ZERO : pacer.delay();
+            return attempt().map(this::age).orElse(delay);
+        }
+
+        Optional<Problem> problem() {
+            return attempt()
+                    .filter(attempt -> age(attempt).compareTo(MIN_STALL) >= 0)
+                    .map(Attempt::fault)
+                    .map(why -> Problem.Code.VIEWS_STALLED
+                            .problem("Readers of '" + prefix + "' get no new view. " + why.getMessage())
+                            .with("prefix", prefix));
         }
 
         @Override
         public Lease acquire(Duration timeout) throws StorageException, InterruptedException {
-            synchronized (monitor) {
-                return awaitLease(timeout);
-            }
-        }
-
-        private Lease awaitLease(Duration timeout) throws StorageException, InterruptedException {
-            long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
-            long begun = System.nanoTime();
-            while (true) {
-                requireOpen();
-                Made newest = current;
-                StorageException why = failure;
-                // An empty view needs no links, so it succeeds on a file system where no other view ever will.
-                boolean hasNoLinks = why != null && why.kind() == StorageException.Kind.NO_LINKS;
-                if (newest != null && !(hasNoLinks && newest.view().files().isEmpty())) {
-                    return lease(newest);
-                }
-                String none = "There is no view of '" + prefix + "' yet";
-                if (isNodeClosed && newest == null) {
-                    throw new StorageException(none + ", and the node was closed");
-                }
-                long left = nanos - (System.nanoTime() - begun);
-                if (why != null && (left <= 0 || why.kind() != StorageException.Kind.BUSY)) {
-                    throw new StorageException(why.kind(), none + ". " + why.getMessage(), why);
-                }
-                if (left <= 0) {
-                    throw new StorageException(StorageException.Kind.BUSY, none + ": try again later");
-                }
-                TimeUnit.NANOSECONDS.timedWait(monitor, left);
-            }
+            return leases.acquire(timeout);
         }
 
         @Override
         public Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException {
-            long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
-            long begun = System.nanoTime();
-            long index = awaitBarrier(nanos);
-            synchronized (monitor) {
-                requireFollowing();
-                if (current != null && checkedIndex >= index) {
-                    return lease(current);
-                }
-                wantedIndex = Math.max(wantedIndex, index);
-            }
-            wake();
-            synchronized (monitor) {
-                while (current == null || checkedIndex < index) {
-                    requireFollowing();
-                    StorageException why = failure;
-                    long left = nanos - (System.nanoTime() - begun);
-                    if (why != null && (left <= 0 || why.kind() == StorageException.Kind.NO_LINKS)) {
-                        throw notCurrent(why.kind(), Reasons.of(why), why);
-                    }
-                    if (left <= 0) {
-                        throw notCurrent(StorageException.Kind.BUSY, "It is being made: try again later", null);
-                    }
-                    TimeUnit.NANOSECONDS.timedWait(monitor, left);
-                }
-                return lease(current);
-            }
-        }
-
-        private long awaitBarrier(long nanos) throws StorageException, InterruptedException {
-            requireFollowing();
-            try {
-                return barrier.get().get(nanos, TimeUnit.NANOSECONDS);
-            } catch (ExecutionException | TimeoutException e) {
-                requireFollowing();
-                throw notCurrent(
-                        StorageException.Kind.BUSY,
-                        "This node has not reached a quorum, or is behind the log: try again, or call acquire for the last view",
-                        Reasons.unwrap(e));
-            }
-        }
-
-        private StorageException notCurrent(StorageException.Kind kind, String obstacle, @Nullable Throwable cause) {
-            return new StorageException(kind, "There is no current view of '" + prefix + "'. " + obstacle, cause);
-        }
-
-        private void requireOpen() {
-            if (isClosed) {
-                throw new IllegalStateException("The views of '" + prefix + "' were closed");
-            }
-        }
-
-        private void requireFollowing() throws StorageException {
-            requireOpen();
-            if (isNodeClosed) {
-                throw notCurrent(StorageException.Kind.FAILED, "The node was closed", null);
-            }
-        }
-
-        /** The caller holds {@link #monitor}. */
-        private Lease lease(Made newest) {
-            readers.merge(newest.directory(), 1, Integer::sum);
-            return new ViewLease(newest);
+            return leases.acquireCurrent(timeout);
         }
 
         @Override
@@ -553,47 +455,9 @@ public final class ViewFollowers implements ManifestListener {
 
         @Override
         public void close() {
-            isClosed = true;
+            leases.close();
             followers.remove(this);
-            pass();
-        }
-
-        private final class ViewLease implements Lease {
-            private final Made made;
-            private boolean isReleased;
-
-            ViewLease(Made made) {
-                this.made = made;
-            }
-
-            @Override
-            public Path directory() {
-                return made.directory();
-            }
-
-            @Override
-            public View view() {
-                return made.view();
-            }
-
-            @Override
-            public void close() {
-                synchronized (monitor) {
-                    if (isReleased) {
-                        return;
-                    }
-                    isReleased = true;
-                    readers.computeIfPresent(directory(), (path, count) -> count == 1 ? null : count - 1);
-                    if (isUsed(directory())) {
-                        return;
-                    }
-                }
-                if (isClosed || isNodeClosed) {
-                    pass(); // the timer may have ended
-                } else {
-                    wake();
-                }
-            }
+            passNow();
         }
 
         /** Runs one callback of the application until it has been told of the newest view. */
@@ -616,7 +480,7 @@ public final class ViewFollowers implements ManifestListener {
 
             private void run() {
                 for (int seen = requests.get(); seen > 0; seen = requests.addAndGet(-seen)) {
-                    Made newest = isClosed ? null : current;
+                    Made newest = leases.phase() == Phase.CLOSED ? null : leases.current();
                     try {
                         if (newest != null && !newest.directory().equals(told)) {
                             told = newest.directory();

@@ -248,6 +248,17 @@ class ViewFollowersTest {
     }
 
     @Test
+    void aFollowerOfAClosedNodeMakesNoView() throws Exception {
+        followers.nodeClosed();
+        try (FollowedViews late = follow()) {
+            assertThatThrownBy(() -> late.acquire(Duration.ZERO)).hasMessageEndingWith("the node was closed");
+            time.advance(LONG);
+
+            assertThat(passes).isZero();
+        }
+    }
+
+    @Test
     void closingALeaseTwiceDoesNotReleaseAnotherReader() throws Exception {
         time.advance(LONG);
         Lease one = views.acquire(Duration.ZERO);
