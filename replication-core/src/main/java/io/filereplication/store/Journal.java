@@ -143,8 +143,6 @@ final class Journal implements AutoCloseable {
     private long takenPaths;
     /** True if the last fsync failed, so that the disk may not have the last record, or if that record is revoked. */
     private boolean damaged;
-    /** True if {@link #forgetRemoved} has failed since the beginning. */
-    private boolean isForgettingDue;
 
     private Journal(Disk disk, GroupId group, NodeLog log) {
         this.disk = disk;
@@ -658,25 +656,17 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /**
-     * Begins a new journal, so that no record names a file that was destroyed. After a failure, the next record tries again.
-     *
-     * @param isNeeded false if no file was destroyed just now. A failure is then no error, unless it was one last time
-     */
-    void forgetRemoved(long atMillis, long applied, boolean isNeeded) throws StorageException {
+    /** Begins a new journal, so that no record names a file that was destroyed. After a failure, the next record tries again. */
+    void forgetRemoved(long atMillis, long applied) throws StorageException {
         try {
             note(Map.of(), atMillis, applied);
             renew();
         } catch (StorageException e) {
-            renewAt = isNeeded ? 0 : renewAt;
-            isForgettingDue |= isNeeded;
-            if (isForgettingDue) {
-                throw new StorageException(
-                        e.kind(),
-                        "The files are deleted, but the journal still names them: empty the trash again. "
-                                + e.getMessage(),
-                        e);
-            }
+            renewAt = 0;
+            throw new StorageException(
+                    e.kind(),
+                    "The files are deleted, but the journal still names them: empty the trash again. " + e.getMessage(),
+                    e);
         }
     }
 
@@ -817,7 +807,6 @@ final class Journal implements AutoCloseable {
         renewAt = renewAt(beginning);
         takenPaths = 0;
         damaged = false;
-        isForgettingDue = false;
         changedDirectories.clear();
         deleteOthers();
     }

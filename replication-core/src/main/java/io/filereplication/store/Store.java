@@ -874,8 +874,8 @@ public final class Store implements LocalFiles {
         switching.lockInterruptibly();
         try {
             // Otherwise the next start would take the equal bytes of a failed put for a file that an old record has
-            // lost.
-            journal.forgetRemoved(parts.now(), manifest.appliedIndex(), emptied.files() > 0);
+            // lost. Even an empty trash needs this, because the file may have left earlier.
+            journal.forgetRemoved(parts.now(), manifest.appliedIndex());
         } finally {
             switching.unlock();
         }

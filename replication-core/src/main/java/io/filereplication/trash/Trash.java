@@ -438,7 +438,7 @@ public final class Trash {
         }
     }
 
-    /** Deletes the files whose paths begin with {@code prefix} and are meant. Without a prefix, also those that no list names. Returns their sizes. */
+    /** Deletes the files whose paths begin with {@code prefix} and are meant. Without a prefix, also those that no list names. Durable on return. Returns their sizes. */
     public LongSummaryStatistics empty(String prefix, Predicate<FilePath> isMeant) throws StorageException {
         LongSummaryStatistics sizes = new LongSummaryStatistics();
         changing.lock();
@@ -459,9 +459,20 @@ public final class Trash {
                         "A part of " + Names.TRASH + " cannot be read or deleted, and may still have " + prefix
                                 + ": see the node's log, or empty the whole trash");
             }
+            syncAll();
             return sizes;
         } finally {
             changing.unlock();
+        }
+    }
+
+    /** A failed attempt or an earlier process may have deleted files without an fsync, in any directory. */
+    private void syncAll() throws StorageException {
+        for (long number : TrashBatch.numbers(disk)) {
+            disk.sync(TrashBatch.directory(number));
+        }
+        if (disk.stat(Names.TRASH) != null) {
+            disk.sync(Names.TRASH);
         }
     }
 

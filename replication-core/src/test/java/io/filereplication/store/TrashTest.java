@@ -29,6 +29,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -620,6 +621,56 @@ final class TrashTest {
         assertThat(listed()).containsExactly("other", "shop-archive/a");
         assertThat(onDisk()).hasSize(2);
         assertThat(disk.list(Names.KEPT)).isEmpty();
+    }
+
+    /** The second emptying finds nothing to delete, but the work of the first one may not be durable. */
+    @ParameterizedTest
+    @ValueSource(strings = {"", "a"})
+    void aRepeatedEmptyingIsDurableWhereverTheFirstOneFailed(String path) throws Exception {
+        boolean hasFailed = true;
+        for (int steps = 0; hasFailed; steps++) {
+            disk = new MemoryDisk();
+            restart();
+            lose("a", SMALL);
+            lose("b", SMALL);
+            settle();
+            AtomicInteger left = new AtomicInteger(steps);
+            disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("sync") && left.decrementAndGet() < 0);
+            hasFailed = !empties(path);
+            restart();
+
+            assertThat(empties(path)).isTrue();
+            disk = disk.losePower();
+            restart();
+            assertThat(listed()).as("after %d fsyncs", steps).doesNotContain("a");
+        }
+    }
+
+    /** The old journal names the version, so a start would take the equal bytes of a failed put for it. */
+    @Test
+    void anEmptyingThatDeletesNothingStillNeedsANewJournal() throws Exception {
+        FileEntry lost = lose("a", SMALL);
+        settle();
+        for (int process = 0; process < 2; process++) {
+            restart();
+            disk.failWhen(
+                    StorageException.Kind.NO_ROOM, step -> step.startsWith("write") && step.contains("journal-2"));
+            assertThat(empties("a")).isFalse();
+        }
+        restart();
+
+        assertThat(empties("a")).isTrue();
+        store.keep(List.of(StoreFixture.receive(store, lost, SMALL)));
+        restart();
+        assertThat(listed()).isEmpty();
+    }
+
+    private boolean empties(String path) throws InterruptedException {
+        try {
+            return store.emptyTrash(path, Duration.ZERO).remainingFiles() == 0;
+        } catch (StorageException e) {
+            return false;
+        }
     }
 
     /** Without hard links, a restore renames the file, so the emptying finds nothing to delete in that directory. */
