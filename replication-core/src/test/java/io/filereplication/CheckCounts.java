@@ -54,15 +54,6 @@ public final class CheckCounts<C extends Enum<C>, E extends Enum<E>> {
         return holds;
     }
 
-    /** The number of cases that {@code check} has examined and that needed no excuse. */
-    public long unexcused(C check) {
-        return checks.get(check)
-                - excuses.entrySet().stream()
-                        .filter(used -> checkOf.apply(used.getKey()) == check)
-                        .mapToLong(Map.Entry::getValue)
-                        .sum();
-    }
-
     public void add(CheckCounts<C, E> other) {
         other.checks.forEach((check, count) -> checks.merge(check, count, Long::sum));
         other.excuses.forEach((excuse, count) -> excuses.merge(excuse, count, Long::sum));

@@ -195,7 +195,9 @@ final class Callers {
         hotContent = faults.below(contents.size());
         callers.clear();
         disturbed.clear();
-        if (faults.below(8) == 0) {
+        if (world.variant().rotsOften()) {
+            world.nodes().forEach(this::rotUnpublished);
+        } else if (faults.below(8) == 0) {
             rotUnpublished(any(world.nodes()));
         }
         switch (conditions) {

@@ -272,9 +272,9 @@ final class Calls {
             long step = kernel.steps();
             try (FileChange change = files.change()) {
                 change.restore(one);
-                if (!node.keepsWhole(entry)
-                        && !node.hasIntact(entry.path(), entry.sha256())
-                        && node.damagedAt() < step) {
+                boolean isIntact = node.keepsWhole(entry) || node.hasIntact(entry.path(), entry.sha256());
+                if (world.counts().fails(Check.RESTORE_TAKES_INTACT_BYTES, !isIntact)
+                        && !world.counts().excuses(Excuse.DAMAGED_DURING_RESTORE, node.damagedAt() >= step)) {
                     world.checks().violated(node, entry + " is restored from damaged bytes");
                 }
                 return change.expect(entry.path(), files.get(entry.path())).commit();

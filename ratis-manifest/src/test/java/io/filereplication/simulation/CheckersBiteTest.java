@@ -51,6 +51,27 @@ final class CheckersBiteTest {
                     BrokenPeers::keepsBadBytes,
                     "bytes of no registered version",
                     4),
+            new Bug("(trash) each delete is taken for a move", BrokenPromises::takesLossesForMoves, "is in no trash"),
+            new Bug(
+                    "(trash) an emptying reports success and deletes nothing",
+                    BrokenPromises::onlyReportsEmptying,
+                    "after it was emptied"),
+            new Bug(
+                    "(hash) a holder promises the bytes of an earlier put",
+                    BrokenPromises::promisesEarlierBytes,
+                    "too few members have it intact"),
+            new Bug(
+                    "(hash) a member publishes the bytes of an earlier put",
+                    BrokenPromises::publishesEarlierBytes,
+                    "had rotted before its put began"),
+            new Bug(
+                    "(stalls) the probe of the disk never writes",
+                    BrokenPromises::probesWithoutWriting,
+                    "it does not say so"),
+            new Bug(
+                    "(stalls) a silent connection is never replaced",
+                    BrokenPromises::keepsSilentConnections,
+                    "a put is not acknowledged"),
             new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 5),
             new Bug(
                     "an older version's bytes are continued with a newer one's",

@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.CheckCounts;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
@@ -23,6 +24,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -40,6 +42,7 @@ final class Checks {
     private static final long LONGEST_NEGLECT_NANOS = 10_000_000_000L;
 
     private final World world;
+    private final CheckCounts<Check, Excuse> counts;
     private final Wanted wanted;
     private final List<String> violations = new ArrayList<>();
     private final Set<String> told = new HashSet<>();
@@ -56,8 +59,6 @@ final class Checks {
         final Set<String> keptBefore = new HashSet<>();
         /** The last round in which this life may have promised to keep a file, by its name in {@code kept/}. */
         final Map<String, Long> promised = new HashMap<>();
-        /** The step at which somebody else last deleted the file of a path. */
-        final Map<FilePath, Long> takenAway = new HashMap<>();
         /** Since when this life's manifest holds a version. */
         final Map<FileVersion, Long> held = new HashMap<>();
         /** When this life's manifest ceased to hold a version. */
@@ -88,6 +89,7 @@ final class Checks {
     /** The simulation ends at the first violation that is {@code wanted}. */
     Checks(World world, Wanted wanted) {
         this.world = world;
+        this.counts = world.counts();
         this.wanted = wanted;
         world.nodes().forEach(node -> seen.put(node, new Seen()));
     }
@@ -134,7 +136,13 @@ final class Checks {
                 holders.add(node.id());
             }
         }
-        if (origin.voters(round, round).stream().noneMatch(voters -> isQuorum(holders, voters, world.copies()))) {
+        Predicate<List<NodeId>> areEnough =
+                some -> origin.voters(round, round).stream().anyMatch(voters -> isQuorum(some, voters, world.copies()));
+        List<NodeId> intact = holders.stream()
+                .filter(id -> world.node(id).hasIntact(path, sha256))
+                .toList();
+        if (counts.fails(Check.QUORUM_AT_COMMIT, !areEnough.test(intact))
+                && !counts.excuses(Excuse.HOLDER_DAMAGED_BEFORE_COMMIT, areEnough.test(holders))) {
             violated(
                     origin.node(),
                     path + " with " + sha256 + " is registered, and too few members have it: " + holders);
@@ -166,9 +174,12 @@ final class Checks {
         of.names.clear();
         of.names.putAll(found);
         found.forEach((path, bytes) -> {
-            if (!node.isInjured(path, bytes)
-                    && !world.book().isFormer(path, bytes)
-                    && world.book().versionsOf(path, bytes).isEmpty()) {
+            boolean isInjured = node.isInjured(path, bytes);
+            if (counts.fails(
+                            Check.RESTART_SHOWS_REGISTERED_BYTES,
+                            world.book().versionsOf(path, bytes).isEmpty())
+                    && !counts.excuses(Excuse.DAMAGED_BEFORE_RESTART, isInjured)
+                    && !counts.excuses(Excuse.FILE_OF_LOST_LOG, world.book().isFormer(path, bytes))) {
                 violated(node, path + " has " + bytes.length + " bytes of no registered version after a restart");
             }
         });
@@ -191,7 +202,6 @@ final class Checks {
     }
 
     void takenAway(SimulatedNode node, FilePath path) {
-        seen(node).takenAway.put(path, world.kernel().steps());
         destroyed(node, path);
     }
 
@@ -237,11 +247,17 @@ final class Checks {
             violated(node, path + " was changed by somebody who does not hold the lock of the switches");
             return;
         }
-        if (after != null && node.hasRottedWithoutPath(after)) {
-            violated(node, path + " was given bytes that had rotted before its put began");
-        }
-        if (after != null && node.isInjured(path, after)) {
-            return; // it rotted before the power failed and its name was lost
+        if (after != null) {
+            counts.applied(Check.PATH_GETS_REGISTERED_BYTES);
+            if (node.hasRottenUnpublished(path)) {
+                counts.applied(Check.HASH_FINDS_EARLIER_ROT);
+            }
+            if (node.hasRottedWithoutPath(after)) {
+                violated(node, path + " was given bytes that had rotted before its put began");
+            }
+            if (counts.excuses(Excuse.PUBLISHED_FILE_HAD_ROTTED, node.isInjured(path, after))) {
+                return;
+            }
         }
         boolean hadVersion = before != null && !spoiled && !world.book().isFormer(path, before);
         List<Lsn> was = hadVersion ? world.book().versionsOf(path, before) : List.of();
@@ -266,7 +282,9 @@ final class Checks {
                     world.book().contentOf(life.files().published(path).entry().sha256());
             wasPublished = world.book().versionsOf(path, journaled).equals(was);
         }
-        if (wasPublished && !was.isEmpty() && was.get(0).isAfter(newest)) {
+        if (!was.isEmpty()
+                && counts.fails(Check.PATH_NEVER_GOES_BACK, was.get(0).isAfter(newest))
+                && !counts.excuses(Excuse.PLACED_AHEAD_OF_LOG, !wasPublished)) {
             violated(node, path + " went back from " + was + " to " + now);
         }
         VirtualLock switching = life.switching();
@@ -276,15 +294,21 @@ final class Checks {
         if (!life.apply().isOpen()) {
             violated(node, path + "@" + now + " was published before the writer session was open");
         }
-        Seen of = seen(node);
-        boolean wanted = now.stream().anyMatch(version -> {
-            FileEntry entry = of.manifest.get(path);
-            boolean held = (entry != null && entry.contentLsn().equals(version)) || isAwaited(life, path, version);
-            held |= isGivenUp(node, switching)
-                    && (of.left.containsKey(new FileVersion(path, version)) || endsInItsLogEntry(path, version));
-            return held || of.left.getOrDefault(new FileVersion(path, version), -1L) >= switching.since();
-        });
-        if (!wanted) {
+        FileEntry entry = seen(node).manifest.get(path);
+        Map<FileVersion, Long> left = seen(node).left;
+        Predicate<Lsn> endedInSwitch =
+                version -> left.getOrDefault(new FileVersion(path, version), -1L) >= switching.since();
+        Predicate<Lsn> hasEnded =
+                version -> left.containsKey(new FileVersion(path, version)) || endsInItsLogEntry(path, version);
+        if (counts.fails(Check.PUBLISHED_VERSION_IS_CURRENT, entry == null || !now.contains(entry.contentLsn()))
+                && !counts.excuses(
+                        Excuse.VERSION_OF_UNFINISHED_CHANGE,
+                        now.stream().anyMatch(version -> isAwaited(life, path, version)))
+                && !counts.excuses(
+                        Excuse.VERSION_ENDED_DURING_SWITCH, now.stream().anyMatch(endedInSwitch))
+                && !counts.excuses(
+                        Excuse.VERSION_OF_ABANDONED_CHANGE,
+                        isGivenUp(node, switching) && now.stream().anyMatch(hasEnded))) {
             violated(node, path + " was published as " + now + ", which the manifest did not hold: it came back");
         }
     }
@@ -310,23 +334,27 @@ final class Checks {
 
     /** Several versions may have had the same bytes; then it is enough that one of them could go. */
     private void removed(SimulatedNode node, Life life, FilePath path, List<Lsn> was) {
-        // Without links, a path is empty while its file is replaced.
-        FileEntry committed = node.hasLinks() ? world.log().head().entries().get(path) : null;
-        if (committed != null && was.equals(List.of(committed.contentLsn()))) {
+        FileEntry committed = world.log().head().entries().get(path);
+        boolean isCommitted = committed != null && was.equals(List.of(committed.contentLsn()));
+        if (counts.fails(Check.REGISTERED_PATH_KEEPS_FILE, isCommitted)
+                && !counts.excuses(Excuse.REPLACED_WITHOUT_LINKS, !node.hasLinks())) {
             violated(node, committed.version() + " was removed although it is registered");
         }
         VirtualLock switching = life.switching();
         if (switching == null) {
             return;
         }
-        if (node.isOfAnotherHistory() && !isInTheWay(node, path)) {
+        if (counts.fails(Check.FILE_OF_OTHER_HISTORY_STAYS, node.isOfAnotherHistory())
+                && !counts.excuses(Excuse.FILE_WAS_IN_THE_WAY, isInTheWay(node, path))) {
             violated(node, path + " was removed although its file belongs to another history");
         }
         Puller puller = life.puller();
-        boolean isChanging = (puller != null && puller.isChanging(path)) || isGivenUp(node, switching);
-        if (!isChanging
-                && node.hasLinks()
-                && seen(node).registered.getOrDefault(path, Long.MAX_VALUE) < switching.since()) {
+        boolean wasRegistered = seen(node).registered.getOrDefault(path, Long.MAX_VALUE) < switching.since();
+        if (wasRegistered
+                && !isCommitted
+                && !counts.excuses(Excuse.REPLACED_WITHOUT_LINKS, !node.hasLinks())
+                && !counts.excuses(Excuse.REMOVED_BY_UNFINISHED_CHANGE, puller != null && puller.isChanging(path))
+                && !counts.excuses(Excuse.REMOVED_BY_ABANDONED_CHANGE, isGivenUp(node, switching))) {
             violated(node, path + " was emptied although it is registered all the time");
         }
         if (!was.isEmpty() && !life.apply().isOpen()) {
@@ -344,6 +372,7 @@ final class Checks {
 
     /** No two paths have one inode. Called between two switches, because a swap needs two renames. */
     void inodes(SimulatedNode node) {
+        counts.applied(Check.PATHS_SHARE_NO_INODE);
         Map<Long, FilePath> paths = new HashMap<>();
         for (FilePath path : seen(node).names.keySet()) {
             FilePath other = paths.put(node.disk().inode(path), path);
@@ -379,10 +408,11 @@ final class Checks {
                 && (life.switching() == null || life.switching().isMine())) {
             seen(node).promised.put(name, life.manifest().round());
         }
-        FilePath path = isForeign ? FilePath.of(from) : null;
-        // A start hashes nothing, so it keeps a file whose new inode a failing disk has not let into the journal.
+
         boolean isUnknown = node.wasMoved() && node.storageFaults() > 0 && (life == null || !life.isOpen());
-        if (path != null && !node.unrecorded().contains(path) && !isUnknown) {
+        if (counts.fails(Check.OWN_FILE_IS_NOT_FOREIGN, isForeign)
+                && !counts.excuses(Excuse.JOURNAL_LACKS_FILE, node.unrecorded().contains(FilePath.of(from)))
+                && !counts.excuses(Excuse.MOVED_TO_FAILING_DISK, isUnknown)) {
             violated(node, from + ", which this node has published, was taken for somebody else's");
         }
     }
@@ -413,28 +443,23 @@ final class Checks {
         }
         Errand errand = world.kernel().current().errand;
         long since = errand == null ? 0 : errand.since();
+        counts.applied(Check.NEEDED_KEPT_FILE_STAYS);
         for (FileEntry entry : seen(node).manifest.values()) {
             boolean isIt = MemoryDisk.nameOf(entry.path(), entry.sha256()).equals(name);
-            boolean isMissing = node.wants(entry) && !node.injured().contains(entry.path());
-            if (isIt && isMissing && seen(node).held.getOrDefault(entry.version(), since) < since) {
+            if (isIt
+                    && node.wants(entry)
+                    && !counts.excuses(
+                            Excuse.PUBLISHED_FILE_WAS_DAMAGED, node.injured().contains(entry.path()))
+                    && !counts.excuses(
+                            Excuse.REGISTERED_DURING_COLLECTION,
+                            seen(node).held.getOrDefault(entry.version(), since) >= since)) {
                 violated(node, entry.version() + " is missing here, and yet its kept bytes were deleted");
             }
         }
         long promised = seen(node).promised.getOrDefault(name, -1L);
-        if (promised >= life.manifest().round() && !wasTakenAwayInSwitch(life, name, digest)) {
+        if (counts.fails(Check.PROMISED_FILE_STAYS, promised >= life.manifest().round())) {
             violated(node, "a kept file was deleted in round " + promised + ", in which it was promised");
         }
-    }
-
-    /** A switch drops the second name of a file that was registered in place. A deletion during that switch is like one just after it. */
-    private boolean wasTakenAwayInSwitch(Life life, String name, Sha256 digest) {
-        VirtualLock switching = life.switching();
-        return switching != null
-                && switching.isMine()
-                && life.node().inPlace().contains(digest)
-                && seen(life.node()).takenAway.entrySet().stream()
-                        .anyMatch(taken -> taken.getValue() >= switching.since()
-                                && MemoryDisk.nameOf(taken.getKey(), digest).equals(name));
     }
 
     private boolean isPublished(SimulatedNode node, String name, Sha256 digest) {
@@ -541,9 +566,11 @@ final class Checks {
     private void missingUpTo(Life life, long index, String claim) {
         SimulatedNode node = life.node();
         for (FileEntry entry : life.apply().entries().values()) {
-            boolean claimed =
-                    entry.contentLsn().index() <= index && !node.injured().contains(entry.path());
-            if (claimed && node.wants(entry) && !isHere(node, entry)) {
+            boolean claimed = entry.contentLsn().index() <= index && node.wants(entry);
+            if (claimed
+                    && counts.fails(Check.CAUGHT_UP_NODE_HAS_FILE, !isHere(node, entry))
+                    && !counts.excuses(
+                            Excuse.CAUGHT_UP_WITH_DAMAGE, node.injured().contains(entry.path()))) {
                 violated(node, claim + " but lacks " + entry);
             }
         }
@@ -564,7 +591,7 @@ final class Checks {
         PullerConfig config = life.config();
         // What waits for its next attempt may come back to the queue at once, and each worker may have a queue's worth.
         int most = (config.queueSize() + config.waitingSize()) * (2 + config.workers());
-        if (probe.size() > most) {
+        if (counts.fails(Check.PULLS_ARE_BOUNDED, probe.size() > most)) {
             violated(life.node(), probe.size() + " pulls are known, the bound is " + most);
         }
     }
@@ -575,6 +602,9 @@ final class Checks {
         PullProbe probe = life.probe();
         boolean moves =
                 node.losesTimeUntil() < world.kernel().now() && !node.process().isStopped() && !life.isClosing();
+        if (moves) {
+            counts.applied(Check.NO_PULL_IS_NEGLECTED);
+        }
         FileVersion waits = probe == null || !moves ? null : probe.neglected(small);
         if (waits == null || !waits.equals(known.version)) {
             known.version = waits;
@@ -605,13 +635,15 @@ final class Checks {
     String unserved() {
         for (SimulatedNode server : world.nodes()) {
             for (FileEntry entry : world.log().head().entries().values()) {
-                // A file that was registered in place has its path before the node has applied its entry.
                 FileEntry applied = seen(server).manifest.get(entry.path());
                 boolean isOnlyPlaced =
                         server.inPlace().contains(entry.sha256()) && (applied == null || !applied.hasContentOf(entry));
-                boolean isServed = hasToServe(server) && isHere(server, entry) && !isOnlyPlaced;
+                boolean isServed = hasToServe(server) && isHere(server, entry);
                 for (SimulatedNode other : isServed ? world.nodes() : List.<SimulatedNode>of()) {
-                    if (!other.hasFailedLog() && other.wants(entry) && !isHere(other, entry)) {
+                    if (!other.hasFailedLog()
+                            && other.wants(entry)
+                            && counts.fails(Check.NODE_WITH_FAILED_LOG_SERVES, !isHere(other, entry))
+                            && !counts.excuses(Excuse.PLACED_FILE_NOT_APPLIED, isOnlyPlaced)) {
                         return other + " does not get " + entry + " from " + server + ", whose log has failed";
                     }
                 }
@@ -776,10 +808,9 @@ final class Checks {
         for (SimulatedNode node : world.nodes()) {
             Life life = node.life();
             Puller puller = life == null ? null : life.puller();
-            if (!corrupted
-                    && !anythingRotted
-                    && puller != null
-                    && puller.stats().get(PullNumber.CHECKSUM_MISMATCH) > 0) {
+            if (puller != null
+                    && counts.fails(Check.HEALTHY_BYTES_MATCH, puller.stats().get(PullNumber.CHECKSUM_MISMATCH) > 0)
+                    && !counts.excuses(Excuse.BYTES_WERE_CORRUPTED, corrupted || anythingRotted)) {
                 violated(node, "healthy bytes were taken for corrupt ones");
             }
         }

@@ -132,6 +132,7 @@ final class Ending {
 
     /** Waits until nothing is wrong any more, and returns what still is after {@link #timeoutSeconds}. */
     private @Nullable String await(Supplier<@Nullable String> wrong) {
+        world.counts().applied(Check.CLUSTER_COMES_TO_REST);
         String unrest = "";
         for (long second = 0; second < timeoutSeconds && unrest != null; second++) {
             kernel.pause(SECOND);
@@ -142,7 +143,10 @@ final class Ending {
                 if (life != null
                         && life.isOpen()
                         && !world.variant().scans()
-                        && life.puller().undeleted().isPresent()) {
+                        && world.counts()
+                                .excuses(
+                                        Excuse.FAILED_DELETE_NEEDS_SCAN,
+                                        life.puller().undeleted().isPresent())) {
                     life.puller().runCatchUp(); // as the node's status tells its operator
                 }
                 if (life != null && life.isOpen() && life.files().distrust() != null) {
@@ -155,9 +159,9 @@ final class Ending {
                 return unrest;
             }
             if (unrest != null && unrest.contains(Checks.LEFT_OVER) && second == RESTART_AFTER_SECONDS) {
-                // If the disk says that it has failed to move a file but has moved it, only the next process finds the
-                // file.
-                world.nodes().stream().filter(node -> node.storageFaults() > 0).forEach(Ending::restart);
+                world.nodes().stream()
+                        .filter(node -> world.counts().excuses(Excuse.LEFTOVER_NEEDS_RESTART, node.storageFaults() > 0))
+                        .forEach(Ending::restart);
             }
         }
         return unrest;

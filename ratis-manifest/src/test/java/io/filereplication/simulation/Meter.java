@@ -43,6 +43,10 @@ final class Meter {
         unpaid = 1; // what was paid for before may arrive now
     }
 
+    boolean isLimited() {
+        return bytesPerSecond > 0;
+    }
+
     /** A fetch broke off. */
     void brokeOff() {
         unpaid++;

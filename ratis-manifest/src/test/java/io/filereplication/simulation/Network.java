@@ -140,7 +140,9 @@ final class Network {
             connected.add(connection);
             if (forgotten.contains(connection)) {
                 return new Unanswered(FetchConfig.defaults().silenceLimit(), () -> {
-                    forgotten.remove(connection); // the real transport replaces a silent connection
+                    if (self.world().variant().replacesSilentConnections()) {
+                        forgotten.remove(connection);
+                    }
                     return new SilentPeerException(peer + ": no data arrived");
                 });
             }

@@ -63,9 +63,12 @@ final class PartialHistory {
     String complaint(FetchItem item) {
         FileVersion version = item.entry().version();
         Kept before = kept.remove(Kept.nameOf(item.entry()));
+        SimulatedNode node = life.node();
         if (before == null
-                || item.offset() >= before.bytes()
-                || before.storageFaults() != life.node().storageFaults()) {
+                || !node.world().counts().fails(Check.FETCH_RESUMES, item.offset() < before.bytes())
+                || node.world()
+                        .counts()
+                        .excuses(Excuse.PARTIAL_FILE_IN_DOUBT, before.storageFaults() != node.storageFaults())) {
             return null;
         }
         return version + " begins at " + item.offset() + " again although " + before.bytes()

@@ -1,6 +1,7 @@
 package io.filereplication.simulation;
 
 import io.filereplication.Attributes;
+import io.filereplication.CheckCounts;
 import io.filereplication.DeletedFile;
 import io.filereplication.EmptiedTrash;
 import io.filereplication.FileEntry;
@@ -26,6 +27,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -43,6 +45,7 @@ final class Promises {
     private static final long RECORDING_NANOS = 10_000_000_000L;
 
     private final World world;
+    private final CheckCounts<Check, Excuse> counts;
     private final Kernel kernel;
     private final ReplicatedLog log;
     /** The contents that a caller was told are registered. */
@@ -76,8 +79,10 @@ final class Promises {
     private final Map<Task, Long> searchedAt = new HashMap<>();
 
     private final Map<Life, Long> earlyFiles = new HashMap<>();
-    /** Up to this step, a trash or a disk was too small, or a journal was lost. */
-    private long excusedUntil = -1;
+    /** The last step at which files have left a trash early. */
+    private long evictedAt = -1;
+
+    private long journalLostAt = -1;
 
     /** The last step at which a node has installed a snapshot. */
     private long installedAt = -1;
@@ -108,8 +113,6 @@ final class Promises {
         private final long step;
         private long endNanos = Long.MAX_VALUE;
         private List<NodeId> complete = List.of();
-        /** The members that found nothing to destroy. They report success even if a failing disk keeps their old journal. */
-        private List<NodeId> idle = List.of();
 
         private Emptying(String path, int position, long step) {
             this.step = step;
@@ -168,6 +171,7 @@ final class Promises {
 
     Promises(World world) {
         this.world = world;
+        this.counts = world.counts();
         this.kernel = world.kernel();
         this.log = world.log();
     }
@@ -214,7 +218,7 @@ final class Promises {
     void decided(Life proposer, ChangeProto change, Outcome outcome) {
         if (outcome == Outcome.EXPIRED) {
             String key = proposer.id() + " " + change.toBuilder().clearRound();
-            if (expiries.merge(key, 1, Integer::sum) == MAX_EXPIRIES) {
+            if (counts.fails(Check.EXPIRIES_ARE_BOUNDED, expiries.merge(key, 1, Integer::sum) == MAX_EXPIRIES)) {
                 violated(proposer, "a change has expired " + MAX_EXPIRIES + " times");
             }
         }
@@ -271,6 +275,7 @@ final class Promises {
     }
 
     private void requireOwn(Request request, Asked asked, FileEntry entry) {
+        counts.applied(Check.CALLER_GETS_OWN_ENTRY);
         if (!entry.path().equals(asked.path())
                 || (asked.sha256() != null && !asked.sha256().equals(entry.sha256()))) {
             violated(request.life, "a caller that put " + asked.path() + " got another file: " + entry);
@@ -281,15 +286,26 @@ final class Promises {
 
     /** Damage excuses a holder only if it came after the call, unless the holder may trust a registered file. */
     private void requireQuorum(Request request, Asked asked, FileEntry entry) {
-        long since = asked.isSupplied() ? request.step : 0;
-        List<NodeId> holders = world.nodes().stream()
-                .filter(node -> node.hasIntact(entry.path(), entry.sha256()) || node.damagedAt() >= since)
-                .map(SimulatedNode::id)
-                .toList();
-        if (request.life.voters(request.round, Long.MAX_VALUE).stream()
-                .noneMatch(voters -> Checks.isQuorum(holders, voters, request.copies))) {
-            violated(request.life, entry + " is acknowledged, and too few members have it intact: " + holders);
+        Predicate<SimulatedNode> isIntact = node -> node.hasIntact(entry.path(), entry.sha256());
+        if (counts.fails(Check.QUORUM_AT_ACKNOWLEDGEMENT, !hasQuorum(request, isIntact))
+                && !counts.excuses(
+                        Excuse.HOLDER_DAMAGED_DURING_PUT,
+                        hasQuorum(request, isIntact.or(node -> node.damagedAt() >= request.step)))
+                && !counts.excuses(
+                        Excuse.HOLDER_TRUSTED_REGISTERED_FILE,
+                        !asked.isSupplied() && hasQuorum(request, isIntact.or(node -> node.damagedAt() >= 0)))) {
+            violated(request.life, entry + " is acknowledged, and too few members have it intact: " + idsOf(isIntact));
         }
+    }
+
+    private boolean hasQuorum(Request request, Predicate<SimulatedNode> isHolder) {
+        List<NodeId> holders = idsOf(isHolder);
+        return request.life.voters(request.round, Long.MAX_VALUE).stream()
+                .anyMatch(voters -> Checks.isQuorum(holders, voters, request.copies));
+    }
+
+    private List<NodeId> idsOf(Predicate<SimulatedNode> isMeant) {
+        return world.nodes().stream().filter(isMeant).map(SimulatedNode::id).toList();
     }
 
     /** The call was told that it had no effect. Only attributes that no other call has can show an effect. */
@@ -297,7 +313,10 @@ final class Promises {
         request.hasOutcome = true;
         request.files.stream()
                 .filter(file -> file.isSupplied() && file.attributes().asMap().containsKey(Callers.CALL))
-                .forEach(file -> rejected.add(file.attributes()));
+                .forEach(file -> {
+                    counts.applied(Check.REJECTED_CALL_HAS_NO_EFFECT);
+                    rejected.add(file.attributes());
+                });
         request.files.stream()
                 .filter(Asked::isSupplied)
                 .forEach(file -> rejectedAt.put(file.keptName(), kernel.steps()));
@@ -313,10 +332,6 @@ final class Promises {
     void emptied(Emptying emptying, List<EmptiedTrash> results) {
         emptying.complete = results.stream()
                 .filter(EmptiedTrash::isComplete)
-                .map(EmptiedTrash::member)
-                .toList();
-        emptying.idle = results.stream()
-                .filter(result -> result.files() == 0)
                 .map(EmptiedTrash::member)
                 .toList();
         emptying.endNanos = emptying.complete.size() == world.nodes().size() ? kernel.now() : Long.MAX_VALUE;
@@ -342,7 +357,7 @@ final class Promises {
     }
 
     void journalLost() {
-        excusedUntil = kernel.steps();
+        journalLostAt = kernel.steps();
     }
 
     /** Notices files that have left the trash before their time, which the node counts. Returns true if there are new ones. */
@@ -351,7 +366,7 @@ final class Promises {
         Long before = earlyFiles.put(life, now);
         boolean hasGrown = now > (before == null ? 0 : before);
         if (hasGrown) {
-            excusedUntil = kernel.steps();
+            evictedAt = kernel.steps();
         }
         return hasGrown;
     }
@@ -361,17 +376,22 @@ final class Promises {
         if (noticeEvictions(life) && world.variant().trash().equals(TrashLimits.DEFAULT)) {
             for (String name : life.node().disk().ownNames("kept")) {
                 long kept = keptAt.getOrDefault(life.id() + name, Long.MAX_VALUE);
-                if (rejectedAt.getOrDefault(name, -1L) > kept
-                        && kept < searchedAt.getOrDefault(kernel.current(), Long.MAX_VALUE)
-                        && !mayBeSpared(life, name)
-                        && !wasRegisteredSince(name, kept)
-                        && !isBeingPut(name)
-                        && !waitsForTrash(life, name)
-                        && life.node().disk().isLastName(".filereplication/kept/" + name)) {
+                boolean isGarbage = rejectedAt.getOrDefault(name, -1L) > kept && !wasRegisteredSince(name, kept);
+                if (counts.fails(Check.GARBAGE_GOES_BEFORE_TRASH, isGarbage) && !mayOutlastTrash(life, name, kept)) {
                     violated(life, "the trash gave way while the bytes of a failed put stayed: " + name);
                 }
             }
         }
+    }
+
+    private boolean mayOutlastTrash(Life life, String name, long keptStep) {
+        long searchStep = searchedAt.getOrDefault(kernel.current(), Long.MAX_VALUE);
+        return counts.excuses(Excuse.GARBAGE_CAME_AFTER_SEARCH, keptStep >= searchStep)
+                || counts.excuses(Excuse.PUT_AGAIN_AFTER_SHORTAGE, mayBeSpared(life, name))
+                || counts.excuses(Excuse.EQUAL_PUT_IS_OPEN, isBeingPut(name))
+                || counts.excuses(Excuse.GARBAGE_IS_LOST_VERSION, waitsForTrash(life, name))
+                || counts.excuses(
+                        Excuse.GARBAGE_HAS_OTHER_NAME, !life.node().disk().isLastName(".filereplication/kept/" + name));
     }
 
     /** The collector looks for garbage, perhaps before any write has failed. */
@@ -386,12 +406,10 @@ final class Promises {
         node.disk().ownNames("kept").forEach(name -> keptWhenFullAt.putIfAbsent(node.id() + name, kernel.steps()));
     }
 
-    /** Bytes that are requested again after a shortage stay until the next scan, because they may belong to a change that is under way. */
     private boolean mayBeSpared(Life life, String name) {
         return keptWhenFullAt.getOrDefault(life.id() + name, Long.MAX_VALUE) < endedAt.getOrDefault(name, -1L);
     }
 
-    /** A failed put may have replaced the bytes of a lost file. */
     private boolean waitsForTrash(Life life, String name) {
         Loss loss = losses.get(name);
         try {
@@ -425,6 +443,9 @@ final class Promises {
                 .toList();
         Set<String> restorable = new HashSet<>();
         for (Life life : lives) {
+            emptyings.stream()
+                    .filter(emptying -> emptying.complete.contains(life.id()))
+                    .forEach(emptying -> counts.applied(Check.EMPTIED_VERSION_STAYS_GONE));
             for (DeletedFile version : life.calls().files().versions("")) {
                 requireNotEmptied(life, version.entry());
                 if (life.node().keepsWhole(version.entry())) {
@@ -434,7 +455,9 @@ final class Promises {
             var unused = noticeEvictions(life);
         }
         losses.forEach((name, loss) -> {
-            if (!restorable.contains(name) && mustBeRestorable(loss)) {
+            if (isUsersLoss(loss)
+                    && counts.fails(Check.TRASH_HAS_LOST_VERSION, !restorable.contains(name))
+                    && !mayMissTrash(loss)) {
                 String how = loss.isReplaced() ? " was replaced" : " was deleted";
                 violated(
                         lives.get(0),
@@ -462,7 +485,6 @@ final class Promises {
         return hasTwin(loss.entry()) ? ", because an equal file of the same age has another path" : "";
     }
 
-    /** True if no node has published the version, and a snapshot hides its loss from each holder. */
     private boolean isUnknownToAllHolders(Loss loss) {
         Put put = puts.get(loss.entry().version());
         return !wasPublished(loss)
@@ -482,19 +504,28 @@ final class Promises {
                         && other.createdAt().equals(entry.createdAt()));
     }
 
-    /** Leaves out the documented reasons: the trash was emptied or too small, the file was moved or looks so after a snapshot, no holder knew it, or a disk was damaged. */
-    private boolean mustBeRestorable(Loss loss) {
+    /** True if an acknowledged content has left its path, and was neither moved nor put again. */
+    private boolean isUsersLoss(Loss loss) {
         FileEntry entry = loss.entry();
         FileEntry current = log.head().entries().get(entry.path());
         return acknowledged.contains(entry.version())
                 && (current == null || !current.hasContentOf(entry))
-                && !loss.isMoved()
-                && !(installedAt > loss.step() && hasTwin(entry))
-                && !isUnknownToAllHolders(loss)
-                && committed.get(entry.version()) > excusedUntil
-                && world.nodes().stream()
-                        .noneMatch(node -> node.wasDamaged(entry.path()) || node.hasRottedThroughLink(nameOf(entry)))
-                && emptyings.stream().noneMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());
+                && !loss.isMoved();
+    }
+
+    private boolean mayMissTrash(Loss loss) {
+        FileEntry entry = loss.entry();
+        long committedAt = committed.get(entry.version());
+        boolean wasEmptied =
+                emptyings.stream().anyMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());
+        boolean wasDamaged = world.nodes().stream()
+                .anyMatch(node -> node.wasDamaged(entry.path()) || node.hasRottedThroughLink(nameOf(entry)));
+        return counts.excuses(Excuse.TRASH_WAS_EMPTIED, wasEmptied)
+                || counts.excuses(Excuse.TRASH_WAS_FULL, evictedAt >= committedAt)
+                || counts.excuses(Excuse.JOURNAL_WAS_LOST, journalLostAt >= committedAt)
+                || counts.excuses(Excuse.LOST_VERSION_WAS_DAMAGED, wasDamaged)
+                || counts.excuses(Excuse.SNAPSHOT_SUGGESTS_MOVE, installedAt > loss.step() && hasTwin(entry))
+                || counts.excuses(Excuse.SNAPSHOT_HID_LOSS, isUnknownToAllHolders(loss));
     }
 
     private void requireNotEmptied(Life life, FileEntry version) {
@@ -504,9 +535,6 @@ final class Promises {
                     .anyMatch(entry -> entry != null && entry.hasContentOf(version));
             if (emptying.complete.contains(life.id()) && emptying.covers(version.path()) && !wasRegisteredSince) {
                 boolean wasPut = endedAt.getOrDefault(nameOf(version), -1L) > emptying.step;
-                if (wasPut && emptying.idle.contains(life.id()) && life.node().storageFaults() > 0) {
-                    continue;
-                }
                 violated(
                         life,
                         version + " is in the trash again after it was emptied"
@@ -517,6 +545,7 @@ final class Promises {
 
     /** The node has no digests without a file, and no reserved space. Reads the disk. */
     void requireNoLeak(Life life) {
+        counts.applied(Check.NOTHING_LEAKS);
         MemoryDisk disk = life.node().disk();
         try {
             life.files().collect(); // as each scan does

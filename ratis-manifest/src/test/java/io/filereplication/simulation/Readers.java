@@ -117,8 +117,11 @@ final class Readers {
         boolean isLate =
                 !isReady && world.kernel().now() - reader.comparedAt >= PullProbe.CATCH_UP_CHANGE_TIMEOUT.toNanos();
         boolean removesNothing = puller.problem().isPresent();
-        if (node.wasFull() || hasFailed || isLate || removesNothing) {
-            // If the disk has refused a name, the rest of that change comes later.
+        world.counts().applied(Check.CHANGE_APPEARS_AT_ONCE);
+        if (world.counts().excuses(Excuse.DISK_WAS_FULL, node.wasFull())
+                || world.counts().excuses(Excuse.DISK_FAILED, hasFailed)
+                || world.counts().excuses(Excuse.CATCH_UP_TIMED_OUT, isLate)
+                || world.counts().excuses(Excuse.PULLER_HAS_PROBLEM, removesNothing)) {
             reader.since = -1;
             reader.before.clear();
             reader.storageFaults = node.storageFaults();
@@ -132,7 +135,7 @@ final class Readers {
             }
             reader.before.clear();
             reader.since = -1;
-        } else if (reader.since < 0 && !isReady) {
+        } else if (world.counts().excuses(Excuse.NO_OLD_FILES_TO_SHOW, reader.since < 0 && !isReady)) {
             return;
         }
         if (reader.since < 0) {

@@ -75,7 +75,7 @@ final class Reads {
     }
 
     private void require(boolean isRight, String call, @Nullable Object result) {
-        if (!isRight && !life.process().hasEnded()) {
+        if (!life.process().hasEnded() && world.counts().fails(Check.READ_MATCHES_LOG, !isRight)) {
             world.checks().violated(node, call + " has a wrong result: " + result);
         }
     }
@@ -198,11 +198,19 @@ final class Reads {
         }
         List<FileVersion> versions =
                 deleted.stream().map(file -> file.entry().version()).toList();
-        // Without links, a restore renames its file, and a listing may miss that.
-        for (DeletedFile file : node.storageFaults() == failures && node.hasLinks() ? before : List.<DeletedFile>of()) {
+        for (DeletedFile file : before) {
             boolean isDeleted = after.contains(file)
                     && !wasManifest(entries -> entries.containsKey(file.entry().path()));
-            require(!isDeleted || versions.contains(file.entry().version()), "deleted", deleted + " lacks " + file);
+            if (isDeleted
+                    && world.counts()
+                            .fails(
+                                    Check.LISTINGS_OF_TRASH_AGREE,
+                                    !versions.contains(file.entry().version()))) {
+                boolean isExcused =
+                        world.counts().excuses(Excuse.LISTING_MET_DISK_FAULT, node.storageFaults() > failures)
+                                || world.counts().excuses(Excuse.RESTORE_RENAMED_FILE, !node.hasLinks());
+                require(isExcused, "deleted", deleted + " lacks " + file);
+            }
         }
     }
 
@@ -258,7 +266,9 @@ final class Reads {
             while (bytes.hasRemaining() && file.read(bytes, bytes.position()) >= 0) {
                 world.kernel().note("read", bytes.position());
             }
-            if (!Arrays.equals(bytes.array(), content) && !node.wasDamaged(path) && !node.hasRotted(bytes.array())) {
+            if (world.counts().fails(Check.READER_GETS_REGISTERED_BYTES, !Arrays.equals(bytes.array(), content))
+                    && !world.counts().excuses(Excuse.READ_OF_ROTTEN_FILE, node.hasRotted(bytes.array()))
+                    && !world.counts().excuses(Excuse.READ_OF_OVERWRITTEN_PATH, node.wasDamaged(path))) {
                 world.checks().violated(node, "a reader of " + path + " got other bytes");
             }
         }
@@ -274,8 +284,16 @@ final class Reads {
         return current != null && current.version().equals(entry.version());
     }
 
-    private static boolean holds(SimulatedNode holder, FileEntry entry) {
-        return holder.hasIntact(entry.path(), entry.sha256()) || holder.damagedAt() >= 0;
+    /** True if so many of the nodes have the entry intact, or were damaged since that step. */
+    private boolean hasCopies(FileEntry entry, int copies, List<SimulatedNode> nodes, long damagedSince) {
+        Predicate<SimulatedNode> isIntact = each -> each.hasIntact(entry.path(), entry.sha256());
+        Predicate<SimulatedNode> wasIntact = isIntact.or(each -> each.damagedAt() >= damagedSince);
+        world.counts().applied(Check.REPORTED_COPY_IS_INTACT);
+        return nodes.stream().filter(isIntact).count() >= copies
+                || world.counts()
+                        .excuses(
+                                Excuse.UNNOTICED_DAMAGE,
+                                nodes.stream().filter(wasIntact).count() >= copies);
     }
 
     private void awaitLocal(FileEntry registered) throws IOException, StorageException, InterruptedException {
@@ -283,7 +301,7 @@ final class Reads {
         require(
                 entry.path().equals(registered.path())
                         && !registered.contentLsn().isAfter(entry.contentLsn())
-                        && (!isCurrent(entry) || holds(node, entry)),
+                        && (!isCurrent(entry) || hasCopies(entry, 1, List.of(node), 0)),
                 "awaitLocal",
                 entry);
     }
@@ -291,15 +309,16 @@ final class Reads {
     private void awaitCopies(FileEntry entry) throws IOException, StorageException, InterruptedException {
         int copies = 1 + faults.below(world.nodes().size());
         FileEntry result = life.calls().await(files.awaitCopies(entry, copies, TIMEOUT));
-        long holders = world.nodes().stream().filter(each -> holds(each, entry)).count();
-        require(result.equals(entry) && (!isCurrent(entry) || holders >= copies), "awaitCopies", result);
+        require(
+                result.equals(entry) && (!isCurrent(entry) || hasCopies(entry, copies, world.nodes(), 0)),
+                "awaitCopies",
+                result);
     }
 
     private void verify(FileEntry entry) throws InterruptedException {
         FileReplication.Verified result = files.verify(entry, 0);
         boolean isRight = switch (result) {
-            case WHOLE ->
-                !isCurrent(entry) || node.hasIntact(entry.path(), entry.sha256()) || node.damagedAt() >= stepBefore;
+            case WHOLE -> !isCurrent(entry) || hasCopies(entry, 1, List.of(node), stepBefore);
             case REPLACED -> !isCurrent(entry);
             case UNWANTED -> !node.wants(entry);
             case MISSING, DAMAGED -> node.wants(entry);

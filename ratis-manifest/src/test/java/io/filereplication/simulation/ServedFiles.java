@@ -19,7 +19,9 @@ final class ServedFiles extends ForwardingFiles {
     public Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         boolean wasBad = node.hasFoundBad(path, sha256); // what is found out while the disk is slow comes too late
         Opening opening = super.open(path, sha256, sizeBytes);
-        if (wasBad && opening instanceof Opening.NotReady && node.hasFoundBad(path, sha256)) {
+        if (wasBad
+                && node.hasFoundBad(path, sha256)
+                && node.world().counts().fails(Check.BAD_COPY_IS_NOT_OFFERED, opening instanceof Opening.NotReady)) {
             node.world().checks().violated(node, path + " was hashed and is bad, and yet peers are told to ask again");
         }
         return opening;

@@ -90,6 +90,7 @@ final class SimulatedNode {
     private final Set<FilePath> damaged = new HashSet<>();
 
     private final Set<String> rottenLinks = new HashSet<>();
+    private final Set<FilePath> rottenUnpublished = new HashSet<>();
 
     private long damagedAt = -1;
     private final List<Overwritten> overwritten = new ArrayList<>();
@@ -486,11 +487,17 @@ final class SimulatedNode {
                 damaged.add(path);
                 damagedAt = world.kernel().steps();
                 disk.rot(name, offset);
+                rottenUnpublished.add(path);
                 rotten.add(disk.bytes(name));
                 world.checks().misreads(); // peers may get to see the bytes
                 world.faults().felt(FaultKind.ROT, this);
             }
         }
+    }
+
+    /** True if {@link #rotUnpublished} has ever damaged a content of this path. */
+    boolean hasRottenUnpublished(FilePath path) {
+        return rottenUnpublished.contains(path);
     }
 
     /** The number of inodes that the versions in the trash could give back. */

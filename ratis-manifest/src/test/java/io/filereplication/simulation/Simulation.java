@@ -64,7 +64,7 @@ final class Simulation {
         try (Rotation rotation = world.rotation()) {
             kernel.run(() -> {
                 Ending ending = new Ending(world, wanted, timeout);
-                if (chosen.equals(Variant.STALLS)) {
+                if (chosen.hasStalls()) {
                     new Stalls(world, ending).run();
                 } else if (!chosen.hasCallers()) {
                     disturbance.run();

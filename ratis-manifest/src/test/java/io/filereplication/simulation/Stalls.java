@@ -1,5 +1,6 @@
 package io.filereplication.simulation;
 
+import io.filereplication.CheckCounts;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
@@ -33,6 +34,7 @@ final class Stalls {
     private static final int HOT_SECONDS = 10 * COPY_SECONDS;
 
     private final World world;
+    private final CheckCounts<Check, Excuse> counts;
     private final Kernel kernel;
     private final Faults faults;
     private final Ending ending;
@@ -40,6 +42,7 @@ final class Stalls {
 
     Stalls(World world, Ending ending) {
         this.world = world;
+        this.counts = world.counts();
         this.kernel = world.kernel();
         this.faults = world.faults();
         this.ending = ending;
@@ -81,13 +84,18 @@ final class Stalls {
                 String problem =
                         life(sick).health().diskProblem().map(Object::toString).orElse("");
                 require(
+                        Check.STUCK_MEMBER_SAYS_SO,
                         sick,
                         !isReady(sick) && problem.contains(expected),
                         "its disk is " + condition + ", and it does not say so");
             }
         }
         sick.condition(Condition.HEALTHY);
-        require(sick, await(RECOVERY_SECONDS, others, () -> isReady(sick)), "it does not recover with its disk");
+        require(
+                Check.MEMBER_RECOVERS_WITH_DISK,
+                sick,
+                await(RECOVERY_SECONDS, others, () -> isReady(sick)),
+                "it does not recover with its disk");
     }
 
     private void slowDisks() {
@@ -124,12 +132,14 @@ final class Stalls {
             }
             long stale = (kernel.now() - shownAt) / SECOND;
             long reported = life(slow).health().statistics().get(NodeHealth.STALE_SECONDS);
-            require(slow, stale <= HOT_SECONDS, "the hot file starves");
-            // Nothing is stale before the first commit, which may wait for the slow member.
+            require(Check.HOT_FILE_ADVANCES, slow, stale <= HOT_SECONDS, "the hot file starves");
             absentAt = world.log().head().entries().containsKey(HOT) ? absentAt : kernel.now();
+            long registered = (kernel.now() - absentAt) / SECOND;
             require(
+                    Check.HOT_FILE_AGE_IS_REPORTED,
                     slow,
-                    reported >= Math.min(stale, (kernel.now() - absentAt) / SECOND) - 5,
+                    reported >= stale - 5
+                            || counts.excuses(Excuse.HOT_FILE_WAS_NOT_COMMITTED, reported >= registered - 5),
                     "it understates the age of the hot file");
         }
     }
@@ -149,7 +159,9 @@ final class Stalls {
 
     private void write(SimulatedNode node, int seconds, List<SimulatedNode> healthy) {
         BooleanSupplier isAcknowledged = put(node, anyPath(), anySize());
-        require(node, await(seconds, healthy, isAcknowledged), "a put is not acknowledged in " + seconds + " s");
+        boolean isInTime = await(WRITE_SECONDS, healthy, isAcknowledged)
+                || counts.excuses(Excuse.PUT_WAITED_FOR_FAULT, await(seconds - WRITE_SECONDS, healthy, isAcknowledged));
+        require(Check.PUT_IS_ACKNOWLEDGED_IN_TIME, node, isInTime, "a put is not acknowledged in " + seconds + " s");
         kernel.pause(faults.between(1, 3 * SECOND));
     }
 
@@ -163,11 +175,12 @@ final class Stalls {
 
     private void requireReady(List<SimulatedNode> healthy) {
         world.checks().everyNode();
-        healthy.forEach(node -> require(node, isReady(node), "it is healthy, but not ready"));
+        healthy.forEach(
+                node -> require(Check.HEALTHY_MEMBER_STAYS_READY, node, isReady(node), "it is healthy, but not ready"));
     }
 
-    private void require(SimulatedNode node, boolean condition, String complaint) {
-        if (!condition) {
+    private void require(Check check, SimulatedNode node, boolean condition, String complaint) {
+        if (counts.fails(check, !condition)) {
             world.checks().violated(node, complaint);
         }
     }
@@ -223,7 +236,7 @@ final class Stalls {
     }
 
     private static void probe(SimulatedNode node, NodeHealth health) {
-        boolean writes = health.takeWork();
+        boolean writes = health.takeWork() && node.world().variant().probesWithWrites();
         health.probing(Path.of("files"));
         try {
             if (writes) {

@@ -52,8 +52,8 @@ interface Variant {
     /** The real code with the default limits, under {@link Stalls}. */
     Variant STALLS = new Variant() {
         @Override
-        public boolean hasSmallLimits() {
-            return false;
+        public boolean hasStalls() {
+            return true;
         }
     };
 
@@ -63,6 +63,11 @@ interface Variant {
 
     /** True if {@link Callers} decide what happens, and not the {@link Disturbance}. */
     default boolean hasCallers() {
+        return false;
+    }
+
+    /** True if {@link Stalls} decides what happens. */
+    default boolean hasStalls() {
         return false;
     }
 
@@ -76,7 +81,7 @@ interface Variant {
 
     /** True if queues, permits and timeouts are so small that each limit is met. Otherwise they are the defaults. */
     default boolean hasSmallLimits() {
-        return true;
+        return !hasStalls();
     }
 
     /** False if this node takes no part in chains. */
@@ -106,6 +111,21 @@ interface Variant {
 
     /** False if faults of this kind never happen by chance, because they would excuse the bug. */
     default boolean allows(FaultKind kind) {
+        return true;
+    }
+
+    /** True if unpublished files rot on every node before each burst of the {@link Callers}, instead of rarely. */
+    default boolean rotsOften() {
+        return false;
+    }
+
+    /** False if the probe of the disk never writes. */
+    default boolean probesWithWrites() {
+        return true;
+    }
+
+    /** False if the transport keeps using a connection on which nothing arrives. */
+    default boolean replacesSilentConnections() {
         return true;
     }
 

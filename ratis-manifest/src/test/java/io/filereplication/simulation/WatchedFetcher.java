@@ -74,7 +74,7 @@ final class WatchedFetcher implements Fetcher {
                 int count = (int) PartialFile.remaining(bytes);
                 super.append(bytes);
                 String tooMuch = life.meter().took(entry().version(), position, count);
-                if (tooMuch != null) {
+                if (life.meter().isLimited() && node.world().counts().fails(Check.FETCH_OBEYS_LIMIT, tooMuch != null)) {
                     node.world().checks().violated(node, tooMuch);
                 }
             }
@@ -123,7 +123,7 @@ final class WatchedFetcher implements Fetcher {
     /** {@code resolver}, with a look at the order in which it names the peers. */
     PeerResolver watching(PeerResolver resolver, PeerHealth health) {
         return (origin, path) -> {
-            if (life.isPaused()) {
+            if (node.world().counts().fails(Check.PAUSED_NODE_DOES_NOT_PULL, life.isPaused())) {
                 node.world().checks().violated(node, "it begins to pull " + path + " although pulling is paused");
             }
             List<NodeId> named = resolver.candidates(origin, path);
@@ -131,7 +131,9 @@ final class WatchedFetcher implements Fetcher {
             boolean better = named.stream()
                     .anyMatch(peer ->
                             !doubtful.contains(peer) && health.condition(peer) != PeerHealth.Condition.UNREACHABLE);
-            if (better && isInTrouble(named.get(0))) {
+            if (!named.isEmpty()
+                    && node.world().counts().fails(Check.HEALTHY_PEER_IS_FIRST, isInTrouble(named.get(0)))
+                    && !node.world().counts().excuses(Excuse.OTHER_PEERS_FAILED_TOO, !better)) {
                 node.world()
                         .checks()
                         .violated(node, named.get(0) + ", busy or unreachable a moment ago, is asked first");
