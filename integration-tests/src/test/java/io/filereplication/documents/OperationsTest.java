@@ -86,8 +86,7 @@ class OperationsTest {
     }
 
     private static String table() {
-        StringBuilder table =
-                new StringBuilder("| metric | kind | meaning | when to act |\n").append("| --- | --- | --- | --- |\n");
+        StringBuilder table = new StringBuilder("| metric | kind | meaning |\n").append("| --- | --- | --- |\n");
         for (Metric metric : Catalogue.all()) {
             Metric.Description description = metric.description();
             table.append("| `").append(description.name()).append("` | ");
@@ -95,8 +94,7 @@ class OperationsTest {
             if (!description.labels().isEmpty()) {
                 table.append(" by ").append(String.join(", ", description.labels()));
             }
-            table.append(" | ").append(description.meaning());
-            table.append(" | ").append(description.act()).append(" |\n");
+            table.append(" | ").append(description.meaning()).append(" |\n");
         }
         return table.toString();
     }

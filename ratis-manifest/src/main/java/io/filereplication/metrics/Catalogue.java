@@ -205,7 +205,7 @@ public final class Catalogue {
     private static final List<Metric> SERVE = List.of(
             gauge(
                     "serve_paused",
-                    "1 if this node's application or operator has paused serving",
+                    "1 if this node's application has paused serving",
                     "Investigate if nobody intended the pause: this node tells its peers that it is busy",
                     r -> r.serve().paused() ? 1 : 0),
             gauge(
@@ -305,15 +305,11 @@ public final class Catalogue {
 
     /** Metrics of the manifest and its snapshots. */
     private static final List<Metric> MANIFEST = List.of(
-            gauge(
-                    "manifest_entries",
-                    "Registered files",
-                    "Plan about 320 bytes of heap for each",
-                    r -> r.manifest().count()),
+            gauge("manifest_entries", "Registered files", "", r -> r.manifest().count()),
             gauge(
                     "manifest_bytes",
                     "Total size of the registered files",
-                    "Plan this much disk space on each node that wants all files, plus the size of the largest file for its updates",
+                    "",
                     r -> r.manifest().bytes()),
             gauge(
                     "manifest_applied_index",

@@ -25,7 +25,7 @@ public enum PullNumber {
             false,
             "Complete files that cannot be published on this node's disk; other changes continue",
             "Page if it is above 0: status names the obstacle, for example a symbolic link; remove it, and the files appear"),
-    PAUSED(false, "1 if this node's application or operator has paused pulling", "Investigate if this is unintended"),
+    PAUSED(false, "1 if this node's application has paused pulling", "Investigate if this is unintended"),
     QUEUE_DEPTH(false, "Pulls that wait for a worker or for verification", ""),
     IN_FLIGHT(false, "Pulls that a worker is processing", ""),
     PUBLISHING(false, "Complete files that are being published, or are next in line", ""),

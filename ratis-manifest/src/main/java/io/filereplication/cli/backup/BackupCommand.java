@@ -38,7 +38,14 @@ import picocli.CommandLine.Parameters;
                     + "2026-12-24T18-59-53Z. 'restore --from' brings them back.",
             "On the same disk as the node's files, a backup consists of hard links and needs no space. On another disk, only the files that the"
                     + " previous backup lacks are copied, and an interrupted backup is continued. Every file is hashed. Never modify the files of a backup.",
-            "--list, --check and --prune write no backup, and need no node."
+            "--list, --check and --prune write no backup, and need no node.",
+            "--list and --check exit with 8 if they find damage.",
+            "The node writes the backup, so it must see DIRECTORY at the same path, and only its user can"
+                    + " read the result. Without --local, a backup needs a leader, and fails while a file is"
+                    + " unavailable. If '--list --json' shows no log_index, the backup may mix several states of the"
+                    + " group.",
+            "A backup lists its files in .filereplication/files, and its name ends with .unfinished until"
+                    + " it is complete. It may have 100,000,000 files, and DIRECTORY may have 100,000 backups."
         })
 public final class BackupCommand extends ControlCommand {
     /** The subcommands that users know from other programs, with the options that do the same. */

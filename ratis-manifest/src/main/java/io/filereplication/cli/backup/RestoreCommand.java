@@ -31,7 +31,12 @@ import picocli.CommandLine.Parameters;
             "Registers deleted or replaced files again, each with its previous content. Up to 10,000 files form one atomic change.",
             "Every node keeps such files in its trash, by default for a day and in up to a tenth of its disk.",
             "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
-                    + "This includes registered files whose bytes the node has lost."
+                    + "This includes registered files whose bytes the node has lost.",
+            "If a file in the backup is damaged, the command skips it, deletes nothing, and exits with 3. A"
+                    + " large restore proceeds like 'sync', and can be repeated. It needs about 500 bytes for each"
+                    + " file in $TMPDIR, or twice as much with --delete.",
+            "To restore a directory from the trash, give --removed-from or --since if its removals are more"
+                    + " than ten minutes apart."
         })
 public final class RestoreCommand extends ControlCommand {
     @Parameters(

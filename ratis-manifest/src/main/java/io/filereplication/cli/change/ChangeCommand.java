@@ -20,7 +20,9 @@ import picocli.CommandLine.Option;
         name = "change",
         description = {
             "Puts and deletes files in one atomic change, for example to replace small files with a merged one.",
-            "If a path to delete is not registered, the rest of the change is still made, and the exit code is 3."
+            "If a path to delete is not registered, the rest of the change is still made, and the exit code is 3.",
+            "A change may have 10,000 files. In a list, blank lines are skipped, but quotes and spaces"
+                    + " count as part of a name."
         })
 public final class ChangeCommand extends ControlCommand {
     private static final String ABSENT = "absent";

@@ -87,6 +87,8 @@ public abstract class CopyCommand extends ControlCommand {
             name = "mv",
             description = {
                 "Moves files within the cluster. Up to 5,000 files form one atomic change. During a larger move, each file is at either its old or its new path.",
+                "Files keep their attributes and times. Until a larger move ends, markers such as _SUCCESS are"
+                        + " named .fr-moving._SUCCESS. If the command is interrupted, run it again.",
                 TARGETS
             })
     public static final class Mv extends CopyCommand {

@@ -21,7 +21,12 @@ import picocli.CommandLine.Option;
         description = {
             "Shows whether the group accepts writes, and the state of each member, including its lag, missing files and problems.",
             "LAG is the number of log entries that a member has not applied yet. OLDEST is how long its oldest missing file has been missing.",
-            "TRASH is the size of the deleted and replaced files that a member can restore, and the age of the oldest one."
+            "TRASH is the size of the deleted and replaced files that a member can restore, and the age of the oldest one.",
+            "A member reports failing writes after 10 to 20 s, and only while clients write to it.",
+            "In JSON, writable and spare_voters replace the first line; during a membership change, only"
+                    + " the new voters count. group_id is the UUID that a program needs to join the group."
+                    + " problem_details has the code, facts, sentence and runbook anchor of each problem, and trash"
+                    + " has files, size_bytes, oldest_age_ms, max_bytes and early_files."
         })
 public final class StatusCommand extends ControlCommand {
     private static final long PAUSE_MILLIS = 100;

@@ -33,7 +33,8 @@ import picocli.CommandLine.Spec;
         description = {
             "Copies a registered file out of the cluster, from this node's verified copy.",
             "The target appears only when it is complete and its SHA-256 is correct.",
-            "With -r, copies the files of a directory as they were at one log index, so a/x becomes TARGET/x. Files in TARGET that differ are replaced, and other files stay."
+            "With -r, copies the files of a directory as they were at one log index, so a/x becomes TARGET/x. Files in TARGET that differ are replaced, and other files stay.",
+            "Without a quorum, -r warns after 10 s and copies this node's state. It follows no links in" + " TARGET."
         })
 public final class GetCommand extends ControlCommand {
     private static final String STANDARD_OUTPUT = "-";

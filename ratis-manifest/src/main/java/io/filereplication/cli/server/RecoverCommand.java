@@ -38,7 +38,22 @@ import picocli.CommandLine.Option;
         name = "recover",
         description = {
             "Turns a stopped member into a group of one, after the quorum was lost permanently. Without --force, only reports what the member has.",
-            "Give it the same options as 'fr node', or the --dir of an embedded server."
+            "Give it the same options as 'fr node', or the --dir of an embedded server.",
+            "If an embedded server has lost its log or never had a control socket, give --id, --peer,"
+                    + " --files, --raft, and --group with the file group's id.",
+            "Log entries after the known commit index take effect, because they may have been acknowledged."
+                    + " Missing files stay registered, and are fetched when a node that has them joins. A file whose"
+                    + " log entry never arrived is saved in .filereplication/unclaimed/ below the storage root; put it"
+                    + " again, or delete it.",
+            "If the log is damaged, older than the files, or lost, the manifest is rebuilt from the usable"
+                    + " part of the log and from the changes that had reached this node's files. It may lack other"
+                    + " changes, and may list deleted files as missing. If the Raft directory is gone, create an empty"
+                    + " one. That directory needs space for one snapshot.",
+            "If the command is killed, repeat it. Otherwise the next start either uses the old log or"
+                    + " completes the recovery; the command without --force tells you which. An older release does not"
+                    + " start in this state.",
+            "The JSON fields are node, history, last_term, last_index, commit_index, members, files, bytes,"
+                    + " missing_files, missing (the first 1,000 paths), warnings, recovered and old_log."
         },
         mixinStandardHelpOptions = true)
 public final class RecoverCommand implements Callable<Integer> {

@@ -23,7 +23,18 @@ import picocli.CommandLine.Parameters;
         name = "sync",
         description = {
             "Makes the files below a path equal to those of a local directory, in one atomic change. Copies only the files that differ.",
-            "More than 10,000 differences are applied in several changes: data files first, then logs and markers such as _SUCCESS, then deletes."
+            "More than 10,000 differences are applied in several changes: data files first, then logs and markers such as _SUCCESS, then deletes.",
+            "A file differs if it has other content or attributes, or if this node has lost it. A source is"
+                    + " not read again while its inode, size, mtime and ctime stay the same, except on file systems"
+                    + " such as FAT, SMB and FUSE. You may delete the cache at any time.",
+            "Links, empty directories, pipes and devices are reported and skipped. Skipped files are never"
+                    + " deleted. Modes, owners and times are not copied. Hard links become separate files, and holes"
+                    + " become zeros. A tree may have 50,000,000 names. Patterns may contain '**', '?' and '[a-z]'.",
+            "The change is not made if a source is unreadable, has an invalid name or changes while it is"
+                    + " read, or if another writer changes one of the paths (exit code 5). Two simultaneous syncs can"
+                    + " leave a mix of both sources; the later one then exits with 1.",
+            "--json prints the path and the action (new, changed, deleted or stays) of each difference, and"
+                    + " then the totals."
         })
 public final class SyncCommand extends ControlCommand {
     @Parameters(index = "0", paramLabel = "SOURCE", description = "A local directory, with or without a trailing '/'.")
