@@ -23,7 +23,6 @@ import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.time.Scheduler;
 import io.filereplication.trash.Trash;
 import io.filereplication.trash.TrashLimits;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -74,11 +73,6 @@ public final class Store implements LocalFiles {
 
     /** A log line names at most this many files. */
     private static final int MAX_NAMED = 10;
-
-    /** A file system has this directory at its top, and only root may read it. */
-    private static final String LOST_AND_FOUND = "lost+found";
-
-    private static final String MISNAMED = "has a name that is not a valid path: rename it";
 
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
@@ -365,49 +359,8 @@ public final class Store implements LocalFiles {
 
     @Override
     public void unpublished(String prefix, Found each) throws StorageException {
-        list("", prefix, distrust() != null, each);
-    }
-
-    private void list(String above, String prefix, boolean isOtherHistory, Found each) throws StorageException {
-        List<String> names;
-        try {
-            names = disk.list(above);
-        } catch (StorageException e) {
-            if (above.isEmpty() || disk.stat(above) == null) {
-                throw e;
-            }
-            if (above.equals(LOST_AND_FOUND) && !prefix.startsWith(LOST_AND_FOUND)) {
-                return;
-            }
-            log.warn(LOG, "a walk passes a directory. {}", e.getMessage());
-            each.other(new Unregistrable(above, true, "cannot be listed. " + e.getMessage()));
-            return;
-        }
-        Set<String> undecoded = new HashSet<>();
-        for (String last : names) {
-            String name = above.isEmpty() ? last : above + "/" + last;
-            boolean isHidden = FilePath.HIDDEN_PREFIX.equals(name + "/") && !prefix.startsWith(FilePath.HIDDEN_PREFIX);
-            if (name.equals(Names.OWN) || isHidden || !(prefix.startsWith(name + "/") || name.startsWith(prefix))) {
-                continue;
-            }
-            Seen seen = name.getBytes(StandardCharsets.UTF_8).length > FilePath.MAX_BYTES ? null : disk.stat(name);
-            // Only one of the names that Java decodes to the same text can be valid UTF-8.
-            boolean isRepeated = Switch.mayBeUndecoded(last) && !undecoded.add(last);
-            if (isRepeated || (seen == null && (Switch.mayBeUndecoded(last) || Switch.pathOf(name) == null))) {
-                each.other(new Unregistrable(name, true, MISNAMED));
-            } else if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
-                list(name, prefix, isOtherHistory, each);
-            } else if (seen != null && name.startsWith(prefix)) {
-                FilePath path = Switch.pathOf(name);
-                if (!seen.isFile()) {
-                    each.other(new Unregistrable(name, false, "is a link, a device or another file system"));
-                } else if (path == null) {
-                    each.other(new Unregistrable(name, true, MISNAMED));
-                } else if (path.isListedWith(prefix) && (isOtherHistory || journal.get(path) == null)) {
-                    each.file(path, seen.stamp().sizeBytes());
-                }
-            }
-        }
+        boolean isTrusted = distrust() == null;
+        new UnpublishedWalk(disk, log, prefix, path -> isTrusted && journal.get(path) != null, each).run();
     }
 
     @Override
