@@ -49,92 +49,156 @@ import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** Makes one change of put, restored and deleted files. Optionally waits until other members hold the files too. */
+/** Commits the puts, copies, restores and deletes of a command as one change, and reports the outcome of each path. */
 record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
     /** Maximum time until a deleted file loses its path on this node. */
     private static final Duration REMOVAL_TIMEOUT = Duration.ofSeconds(10);
 
+    /**
+     * The paths to delete.
+     *
+     * @param registered those of the requested paths that the manifest has
+     */
+    private record Deletes(List<FilePath> requested, Set<FilePath> registered) {}
+
+    /**
+     * The paths to restore.
+     *
+     * @param found the versions that this node still keeps
+     * @param replaced the registered entries that these versions replace
+     */
+    private record Restores(List<FilePath> requested, List<DeletedFile> found, Map<FilePath, FileEntry> replaced) {}
+
+    /**
+     * The result of the change.
+     *
+     * @param damaged the paths that were left out because their files in a backup are damaged
+     */
+    private record Committed(List<FileEntry> entries, List<ByteString> damaged) {}
+
     DoneProto execute(ChangeProto request)
             throws IOException, StorageException, InterruptedException, CommandFailure, ExecutionException {
-        List<FilePath> deletes = paths(request.getDeletesList());
-        List<FilePath> restores = new ArrayList<>(paths(request.getRestoresList()));
+        List<FilePath> toDelete = paths(request.getDeletesList());
+        List<FilePath> toRestore = paths(request.getRestoresList());
         Waiting waiting = new Waiting(group, conversation);
-        boolean mayBeBehind = request.getExpectedCount() > 0
-                || !restores.isEmpty()
-                || request.getKeptCount() > 0
-                || request.getCopiedCount() > 0
-                || deletes.stream().anyMatch(path -> group.manifest().get(path) == null);
-        if (mayBeBehind) {
+        if (needsCurrentManifest(request, toDelete)) {
             Void unused = waiting.await(group.files().awaitCurrent());
         }
-        Set<FilePath> there = deletes.stream()
+        Deletes deletes = findDeletes(toDelete);
+        Restores restores = findRestores(toRestore, request.getRestoresReplace());
+        addKept(request.getKeptList(), restores);
+        Committed committed = commit(request, deletes, restores, waiting);
+        return report(deletes, restores, committed);
+    }
+
+    /** Returns true if a node that is behind the log could wrongly reject the request, or miss one of its files. */
+    private boolean needsCurrentManifest(ChangeProto request, List<FilePath> toDelete) {
+        return request.getExpectedCount() > 0
+                || request.getRestoresCount() > 0
+                || request.getKeptCount() > 0
+                || request.getCopiedCount() > 0
+                || toDelete.stream().anyMatch(path -> group.manifest().get(path) == null);
+    }
+
+    private Deletes findDeletes(List<FilePath> paths) {
+        Set<FilePath> registered = paths.stream()
                 .filter(path -> group.manifest().get(path) != null)
                 .collect(Collectors.toCollection(LinkedHashSet::new));
-        List<DeletedFile> restored = new ArrayList<>();
-        Map<FilePath, FileEntry> replaced = new LinkedHashMap<>();
-        for (FilePath path : restores) {
+        return new Deletes(paths, registered);
+    }
+
+    /** Finds the last deleted version of each path. */
+    private Restores findRestores(List<FilePath> paths, boolean mayReplace)
+            throws CommandFailure, InterruptedException, IOException {
+        Restores restores = new Restores(new ArrayList<>(paths), new ArrayList<>(), new LinkedHashMap<>());
+        for (FilePath path : paths) {
             FileEntry present = group.manifest().get(path);
-            DeletedFile file = present != null && request.getRestoresReplace() ? lastDeleted(path) : null;
+            DeletedFile file = present != null && mayReplace ? lastDeleted(path) : null;
             if (present != null && file != null) {
-                replaced.put(path, present);
+                restores.replaced().put(path, present);
             } else {
                 file = findDeleted(path);
             }
             if (file != null) {
-                restored.add(file);
+                restores.found().add(file);
             }
         }
-        restores.addAll(findKept(request.getKeptList(), restored, replaced));
-        List<FileEntry> entries = List.of();
+        return restores;
+    }
+
+    /** Commits nothing if no operation remains. */
+    private Committed commit(ChangeProto request, Deletes deletes, Restores restores, Waiting waiting)
+            throws IOException, StorageException, InterruptedException, CommandFailure, ExecutionException {
+        int operations = request.getPutsCount()
+                + request.getCopiedCount()
+                + restores.found().size()
+                + deletes.registered().size();
+        if (operations == 0) {
+            return new Committed(List.of(), List.of());
+        }
+        try (FileChange change = group.files().change()) {
+            if (request.getCopies() > 0) {
+                change.copies(request.getCopies());
+            }
+            List<ByteString> damaged = addOperations(request, deletes, restores, change);
+            List<FileEntry> entries = damaged.size() == operations ? List.of() : waiting.await(change.commitAsync());
+            return new Committed(entries, damaged);
+        }
+    }
+
+    /** Returns the paths of the damaged files, which the change omits. */
+    private List<ByteString> addOperations(ChangeProto request, Deletes deletes, Restores restores, FileChange change)
+            throws IOException, StorageException, InterruptedException, CommandFailure {
+        Map<FilePath, Optional<FileEntry>> expected = requireExpected(request.getExpectedList());
+        // A put that moves one of these files takes its path out of the set.
+        Set<FilePath> toDelete = new LinkedHashSet<>(deletes.registered());
         List<ByteString> damaged = new ArrayList<>();
-        if (request.getPutsCount() + request.getCopiedCount() + restored.size() + there.size() > 0) {
-            try (FileChange change = group.files().change()) {
-                // First, because the voters hold the first files while the others are copied.
-                if (request.getCopies() > 0) {
-                    change.copies(request.getCopies());
-                }
-                Map<FilePath, Optional<FileEntry>> expected = new LinkedHashMap<>();
-                for (ExpectProto each : request.getExpectedList()) {
-                    FilePath path = FilePath.ofUtf8(each.getPath().toByteArray());
-                    expected.put(path, requirePresent(path, each.getVersion()));
-                }
-                Set<FilePath> toDelete = new LinkedHashSet<>(there);
-                for (PutProto put : request.getPutsList()) {
-                    if (!put(put, change, toDelete)) {
-                        damaged.add(put.getPath());
-                        expected.remove(FilePath.ofUtf8(put.getPath().toByteArray()));
-                    }
-                }
-                for (CopyProto copy : request.getCopiedList()) {
-                    copy(copy, change);
-                }
-                expected.forEach((path, present) -> change.expect(path, present.orElse(null)));
-                for (DeletedFile file : restored) {
-                    change.restore(file);
-                }
-                replaced.forEach(change::expect);
-                toDelete.forEach(change::delete);
-                boolean isEmpty = damaged.size() == request.getPutsCount()
-                        && request.getCopiedCount() == 0
-                        && restored.isEmpty()
-                        && there.isEmpty();
-                entries = isEmpty ? List.of() : waiting.await(change.commitAsync());
+        for (PutProto put : request.getPutsList()) {
+            if (!put(put, change, toDelete)) {
+                damaged.add(put.getPath());
+                expected.remove(FilePath.ofUtf8(put.getPath().toByteArray()));
             }
         }
-        for (FilePath path : deletes) {
-            conversation.finding(path, (there.contains(path) ? PathOutcome.REMOVED : PathOutcome.ABSENT).wireName());
+        for (CopyProto copy : request.getCopiedList()) {
+            copy(copy, change);
         }
-        Set<FilePath> found = restored.stream().map(file -> file.entry().path()).collect(Collectors.toSet());
-        for (FilePath path : restores) {
-            if (!found.contains(path)) {
+        expected.forEach((path, present) -> change.expect(path, present.orElse(null)));
+        for (DeletedFile file : restores.found()) {
+            change.restore(file);
+        }
+        restores.replaced().forEach(change::expect);
+        toDelete.forEach(change::delete);
+        return damaged;
+    }
+
+    private Map<FilePath, Optional<FileEntry>> requireExpected(List<ExpectProto> conditions) throws CommandFailure {
+        Map<FilePath, Optional<FileEntry>> expected = new LinkedHashMap<>();
+        for (ExpectProto each : conditions) {
+            FilePath path = FilePath.ofUtf8(each.getPath().toByteArray());
+            expected.put(path, requirePresent(path, each.getVersion()));
+        }
+        return expected;
+    }
+
+    private DoneProto report(Deletes deletes, Restores restores, Committed committed) throws IOException {
+        for (FilePath path : deletes.requested()) {
+            PathOutcome outcome = deletes.registered().contains(path) ? PathOutcome.REMOVED : PathOutcome.ABSENT;
+            conversation.finding(path, outcome.wireName());
+        }
+        Set<FilePath> restored =
+                restores.found().stream().map(file -> file.entry().path()).collect(Collectors.toSet());
+        for (FilePath path : restores.requested()) {
+            if (!restored.contains(path)) {
                 conversation.finding(path, PathOutcome.NOT_KEPT.wireName());
             }
         }
-        for (ByteString path : damaged) {
+        for (ByteString path : committed.damaged()) {
             conversation.finding(path, PathOutcome.DAMAGED.wireName());
         }
-        conversation.entries(entries);
-        boolean areAllFound = damaged.isEmpty() && there.size() == deletes.size() && restored.size() == restores.size();
+        conversation.entries(committed.entries());
+        boolean areAllFound = committed.damaged().isEmpty()
+                && deletes.registered().size() == deletes.requested().size()
+                && restores.found().size() == restores.requested().size();
         return Conversation.done(areAllFound ? ExitCode.OK : ExitCode.NOT_FOUND, Map.of());
     }
 
@@ -228,20 +292,17 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
                 .toList();
     }
 
-    /** Adds the versions that this node still keeps to {@code restored}, and the entries that they replace. Returns all their paths. */
-    private List<FilePath> findKept(List<KeptProto> kept, List<DeletedFile> restored, Map<FilePath, FileEntry> replaced)
-            throws CommandFailure, StorageException {
-        List<FileEntry> wanted =
-                kept.stream().map(each -> ManifestCodec.entry(each.getEntry())).toList();
-        for (int i = 0; i < wanted.size(); i++) {
-            FilePath path = wanted.get(i).path();
-            Optional<FileEntry> present = requirePresent(path, kept.get(i).getReplaces());
-            if (group.localFiles().isVersion(wanted.get(i))) {
-                restored.add(new DeletedFile(wanted.get(i), Instant.now()));
-                present.ifPresent(entry -> replaced.put(path, entry));
+    /** Adds the versions that the command has selected to {@code restores}. */
+    private void addKept(List<KeptProto> kept, Restores restores) throws CommandFailure, StorageException {
+        for (KeptProto each : kept) {
+            FileEntry wanted = ManifestCodec.entry(each.getEntry());
+            Optional<FileEntry> present = requirePresent(wanted.path(), each.getReplaces());
+            restores.requested().add(wanted.path());
+            if (group.localFiles().isVersion(wanted)) {
+                restores.found().add(new DeletedFile(wanted, Instant.now()));
+                present.ifPresent(entry -> restores.replaced().put(wanted.path(), entry));
             }
         }
-        return wanted.stream().map(FileEntry::path).toList();
     }
 
     /** Returns the last deleted file of {@code path}, or null if this node keeps none. */
