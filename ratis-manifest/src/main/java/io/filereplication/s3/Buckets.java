@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 
@@ -98,68 +99,77 @@ record Buckets(FileReplication files, Namespace namespace) {
 
     /** ListObjects, ListObjectsV2 and ListObjectVersions. */
     Reply listObjects(Operation operation, Request request) throws S3Exception {
-        boolean isV2 = operation == Operation.LIST_OBJECTS_V2;
-        boolean isVersions = operation == Operation.LIST_OBJECT_VERSIONS;
-        if (isV2 && !request.parameter("list-type").equals("2")) {
+        return Reply.of(
+                switch (operation) {
+                    case LIST_OBJECTS_V2 -> listV2(request);
+                    case LIST_OBJECT_VERSIONS -> listVersions(request);
+                    default -> listV1(request);
+                });
+    }
+
+    private Xml listV1(Request request) throws S3Exception {
+        String marker = request.parameter("marker");
+        Page page = readPage(request, marker);
+        Xml xml = page.begin("ListBucketResult").add("Marker", page.encode(marker));
+        if (page.isTruncated()) {
+            xml.add("NextMarker", page.encode(page.lastKey()));
+        }
+        return page.addItems(xml, "Contents", object -> object.addOwner("Owner"));
+    }
+
+    private Xml listV2(Request request) throws S3Exception {
+        if (!request.parameter("list-type").equals("2")) {
             throw Code.INVALID_ARGUMENT.because("list-type is " + quote(request.parameter("list-type")) + ": send 2");
         }
-        UnaryOperator<String> encode = encoding(request);
-        String root = request.bucket() + "/";
-        String prefix = request.parameter("prefix");
-        String delimiter = request.parameter("delimiter");
-        String token = request.parameter("continuation-token");
-        String marker = request.parameter(isV2 ? "start-after" : isVersions ? "key-marker" : "marker");
+        String marker = request.parameter("start-after");
+        Page page = readPage(request, marker);
+        Xml xml = page.begin("ListBucketResult").add("KeyCount", page.items().size());
+        if (request.query().containsKey("continuation-token")) {
+            xml.add("ContinuationToken", request.parameter("continuation-token"));
+        }
+        if (!marker.isEmpty()) {
+            xml.add("StartAfter", page.encode(marker));
+        }
+        if (page.isTruncated()) {
+            xml.add("NextContinuationToken", toToken(page.lastKey()));
+        }
+        boolean hasOwner = request.parameter("fetch-owner").equalsIgnoreCase("true");
+        return page.addItems(xml, "Contents", object -> {
+            if (hasOwner) {
+                object.addOwner("Owner");
+            }
+        });
+    }
+
+    private Xml listVersions(Request request) throws S3Exception {
+        String marker = request.parameter("key-marker");
+        Page page = readPage(request, marker);
+        Xml xml = page.begin("ListVersionsResult")
+                .add("KeyMarker", page.encode(marker))
+                .add("VersionIdMarker", request.parameter("version-id-marker"));
+        if (page.isTruncated()) {
+            xml.add("NextKeyMarker", page.encode(page.lastKey())).add("NextVersionIdMarker", "null");
+        }
+        return page.addItems(
+                xml,
+                "Version",
+                object -> object.add("VersionId", "null").add("IsLatest", true).addOwner("Owner"));
+    }
+
+    /** Returns the page after the request's continuation token, or after the key {@code marker} if there is no token. */
+    private Page readPage(Request request, String marker) throws S3Exception {
+        UnaryOperator<String> encoding = encoding(request);
         int limit = Math.min(request.number("max-keys", Namespace.MAX_PAGE), Namespace.MAX_PAGE);
+        String token = request.parameter("continuation-token");
         String after = token.isEmpty() ? marker : fromToken(token);
+        String root = request.bucket() + "/";
+        String prefix = root + request.parameter("prefix");
+        String delimiter = request.parameter("delimiter");
         List<Namespace.Item> found = limit == 0
                 ? List.of()
-                : namespace.list(root + prefix, delimiter, after.isEmpty() ? "" : root + after, limit + 1);
-        List<Namespace.Item> items = found.subList(0, pageSize(found, limit));
-        boolean isTruncated = found.size() > items.size();
-
-        Xml xml = new Xml(isVersions ? "ListVersionsResult" : "ListBucketResult")
-                .add("Name", request.bucket())
-                .add("Prefix", encode.apply(prefix))
-                .add("MaxKeys", limit)
-                .add("IsTruncated", isTruncated);
-        addOptions(xml, request, encode);
-        if (isV2) {
-            xml.add("KeyCount", items.size());
-            if (request.query().containsKey("continuation-token")) {
-                xml.add("ContinuationToken", token);
-            }
-            if (!marker.isEmpty()) {
-                xml.add("StartAfter", encode.apply(marker));
-            }
-        } else if (isVersions) {
-            xml.add("KeyMarker", encode.apply(marker)).add("VersionIdMarker", request.parameter("version-id-marker"));
-        } else {
-            xml.add("Marker", encode.apply(marker));
-        }
-        if (isTruncated) {
-            String last = items.get(items.size() - 1).name().substring(root.length());
-            if (isV2) {
-                xml.add("NextContinuationToken", toToken(last));
-            } else if (isVersions) {
-                xml.add("NextKeyMarker", encode.apply(last)).add("NextVersionIdMarker", "null");
-            } else {
-                xml.add("NextMarker", encode.apply(last));
-            }
-        }
-        boolean hasOwner = !isV2 || request.parameter("fetch-owner").equalsIgnoreCase("true");
-        for (Namespace.Item item : items) {
-            if (!item.isPrefix()) {
-                addObject(xml, encode.apply(item.name().substring(root.length())), item.entry(), isVersions, hasOwner);
-            }
-        }
-        for (Namespace.Item item : items) {
-            if (item.isPrefix()) {
-                xml.begin("CommonPrefixes")
-                        .add("Prefix", encode.apply(item.name().substring(root.length())))
-                        .end();
-            }
-        }
-        return Reply.of(xml);
+                : namespace.list(prefix, delimiter, after.isEmpty() ? "" : root + after, limit + 1);
+        int size = pageSize(found, limit);
+        return new Page(request, encoding, limit, found.subList(0, size), found.size() > size);
     }
 
     private static int pageSize(List<Namespace.Item> found, int limit) {
@@ -170,20 +180,58 @@ record Buckets(FileReplication files, Namespace namespace) {
         return count;
     }
 
-    private static void addObject(Xml xml, String key, FileEntry entry, boolean isVersion, boolean hasOwner) {
-        xml.begin(isVersion ? "Version" : "Contents")
-                .add("Key", key)
-                .add("LastModified", Metadata.lastModified(entry))
-                .add("ETag", ETag.of(entry).quoted())
-                .add("Size", entry.sizeBytes())
-                .add("StorageClass", "STANDARD");
-        if (isVersion) {
-            xml.add("VersionId", "null").add("IsLatest", true);
+    /** One page of objects and common prefixes. It writes the elements that the three kinds of listing share. */
+    private record Page(
+            Request request,
+            UnaryOperator<String> encoding,
+            int limit,
+            List<Namespace.Item> items,
+            boolean isTruncated) {
+        String encode(String key) {
+            return encoding.apply(key);
         }
-        if (hasOwner) {
-            xml.addOwner("Owner");
+
+        String lastKey() {
+            return keyOf(items.get(items.size() - 1));
         }
-        xml.end();
+
+        private String keyOf(Namespace.Item item) {
+            return item.name().substring(request.bucket().length() + 1);
+        }
+
+        Xml begin(String element) {
+            Xml xml = new Xml(element)
+                    .add("Name", request.bucket())
+                    .add("Prefix", encode(request.parameter("prefix")))
+                    .add("MaxKeys", limit)
+                    .add("IsTruncated", isTruncated);
+            addOptions(xml, request, encoding);
+            return xml;
+        }
+
+        /** Adds an {@code element} for each object, which {@code addDetails} completes, and then the common prefixes. */
+        Xml addItems(Xml xml, String element, Consumer<Xml> addDetails) {
+            for (Namespace.Item item : items) {
+                if (!item.isPrefix()) {
+                    xml.begin(element)
+                            .add("Key", encode(keyOf(item)))
+                            .add("LastModified", Metadata.lastModified(item.entry()))
+                            .add("ETag", ETag.of(item.entry()).quoted())
+                            .add("Size", item.entry().sizeBytes())
+                            .add("StorageClass", "STANDARD");
+                    addDetails.accept(xml);
+                    xml.end();
+                }
+            }
+            for (Namespace.Item item : items) {
+                if (item.isPrefix()) {
+                    xml.begin("CommonPrefixes")
+                            .add("Prefix", encode(keyOf(item)))
+                            .end();
+                }
+            }
+            return xml;
+        }
     }
 
     /** Returns the encoding of the keys in a listing. */
