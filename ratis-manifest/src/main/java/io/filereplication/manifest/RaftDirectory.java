@@ -121,6 +121,11 @@ public final class RaftDirectory {
         return examine(directory, RaftServerConfigKeys.Log.Appender.bufferByteLimit(ofServer));
     }
 
+    /** The place of a file group's directory that has no log entry, until its members are decided. */
+    public static Path hidden(Path directory) {
+        return directory.resolveSibling(directory.getFileName() + ".without-log");
+    }
+
     /** The place of a file group's directory from an unwanted removal until the next start. */
     public static Path removed(Path directory) {
         return directory.resolveSibling(directory.getFileName() + ".removed");

@@ -2,6 +2,8 @@ package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.setup.LocalServer;
+import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -28,6 +30,8 @@ final class ApplicationGroups implements StateMachine.Registry {
     private static final Duration INTERVAL = Duration.ofSeconds(1);
 
     private final GroupTable table;
+    private final LocalServer local;
+    private final Scheduler scheduler;
     private final Path home;
     private final @Nullable RaftGroupId first;
     private final StateMachine.Registry registry;
@@ -45,6 +49,8 @@ final class ApplicationGroups implements StateMachine.Registry {
             StateMachine.Registry registry,
             UnaryOperator<GroupSettings> options) {
         this.table = plugin.groups();
+        this.local = table.server;
+        this.scheduler = table.scheduler;
         this.home = home;
         this.first = first;
         this.registry = registry;
@@ -61,7 +67,7 @@ final class ApplicationGroups implements StateMachine.Registry {
                 prepared.put(id, open(id));
             }
         }
-        table.scheduler.executeAfter(INTERVAL, this::stopRemoved);
+        scheduler.executeAfter(INTERVAL, this::stopRemoved);
         return this;
     }
 
@@ -117,8 +123,8 @@ final class ApplicationGroups implements StateMachine.Registry {
 
     /** Stops the files of each group that the server has removed. Repeats until the plugin is closed. */
     private synchronized void stopRemoved() {
-        table.scheduler.executeAfter(INTERVAL, this::stopRemoved);
-        RaftServer server = table.server.started();
+        scheduler.executeAfter(INTERVAL, this::stopRemoved);
+        RaftServer server = local.started();
         if (server != null) {
             Set<RaftGroupId> removed = new HashSet<>(withFiles);
             server.getGroupIds().forEach(removed::remove);

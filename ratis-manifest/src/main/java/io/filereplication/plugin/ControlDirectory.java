@@ -30,8 +30,8 @@ final class ControlDirectory {
     private ControlDirectory() {}
 
     /** Returns the open socket, or nothing after a warning. {@code owner} is the id by which the application knows the group. */
-    static Optional<AutoCloseable> open(Path directory, ReplicatedGroup group, RaftGroupId owner) {
-        GroupContext context = group.parts().context;
+    static Optional<AutoCloseable> open(
+            Path directory, ReplicatedGroup group, GroupContext context, RaftGroupId owner) {
         Path socket = directory.toAbsolutePath().resolve("control.socket");
         AutoCloseable server;
         try {

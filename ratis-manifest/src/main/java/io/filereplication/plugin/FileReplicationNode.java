@@ -9,7 +9,9 @@ import io.filereplication.Problem;
 import io.filereplication.ReplicationFilter;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.Enrollment;
+import io.filereplication.membership.Participation;
 import io.filereplication.membership.Standing;
+import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.recovery.Survivor;
 import io.filereplication.serve.ServeCapacity;
@@ -64,6 +66,10 @@ public final class FileReplicationNode implements AutoCloseable {
     /** The plugin's only group. Its information stays available after the node is closed. */
     private final ReplicatedGroup replicated;
 
+    private final Participation participation;
+    private final GroupRaft raft;
+    private final GroupMetrics metrics;
+
     private FileReplicationNode(
             RaftPeer listening, Collection<RaftPeer> addresses, RaftGroupId group, OwnedServer owned) {
         this.listening = listening;
@@ -71,6 +77,10 @@ public final class FileReplicationNode implements AutoCloseable {
         this.owned = owned;
         this.plugin = owned.plugin;
         this.replicated = plugin.group(group);
+        GroupParts parts = replicated.parts();
+        this.participation = parts.participation();
+        this.raft = parts.raft;
+        this.metrics = parts.status.metrics;
     }
 
     /** Throws {@link IllegalStateException} if the class path has a version of Ratis that is too old. */
@@ -104,7 +114,7 @@ public final class FileReplicationNode implements AutoCloseable {
     }
 
     private void afterStart() throws IOException {
-        replicated.parts().raft.beginJoining();
+        raft.beginJoining();
         LOG.info(
                 "{}: replicates files; listens at {} for Raft and at {} for files",
                 this,
@@ -137,7 +147,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
-        Standing standing = replicated.parts().raft.participation.standing();
+        Standing standing = participation.standing();
         return Optional.ofNullable(standing.isRejected() ? standing.problem() : null)
                 .map(why -> new Refusal(why.sentence(), standing.is(Standing.Kind.ABSENT), why));
     }
@@ -170,7 +180,7 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** The metrics in Prometheus's text format 0.0.4. They are also in Ratis's registries. Never blocks. */
     public String prometheusMetrics() {
-        return PrometheusText.of(List.of(replicated.parts().status.metrics));
+        return PrometheusText.of(List.of(metrics));
     }
 
     /**

@@ -91,6 +91,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(FileReplicationPlugin.class);
 
     private final GroupTable groups;
+    private final LocalServer local;
     private final SharedParts shared;
     private final Parameters parameters;
     private final SnapshotShipping shipping;
@@ -106,6 +107,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             ServerInspection setup) {
         this.setup = setup;
         this.groups = groups;
+        this.local = groups.server;
         this.shared = shared;
         this.parameters = parameters;
         this.shipping = shipping;
@@ -217,7 +219,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                     + RaftServerConfigKeys.Log.Appender.INSTALL_SNAPSHOT_ENABLED_KEY
                     + " to false before the plugin is built");
         }
-        groups.server.onInitialized(server);
+        local.onInitialized(server);
         return onDemand.open(server, group, storage, own, checkpoints, groups.find(group));
     }
 
@@ -234,7 +236,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
     /** The server initializes its state machines before it accepts requests of other members. */
     private StateMachine known(StateMachine machine) {
         if (machine instanceof BaseStateMachine initialized) {
-            var unused = initialized.getServer().thenAccept(groups.server::onInitialized);
+            var unused = initialized.getServer().thenAccept(local::onInitialized);
         }
         return machine;
     }
@@ -645,7 +647,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         serving,
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
-                                interceptors(shared.properties, opened, addresses, shipping, onDemand, mismatch)));
+                                interceptors(
+                                        shared.properties, server, opened, addresses, shipping, onDemand, mismatch)));
                 ServerInspection setup = new ServerInspection(
                         shared, hooks, earlier, shipsSnapshots, opened, id -> onDemand.state(id) != null);
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
@@ -662,6 +665,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
 
         private static List<ServerInterceptor> interceptors(
                 RaftProperties properties,
+                LocalServer local,
                 GroupTable groups,
                 AddressBook addresses,
                 SnapshotShipping shipping,
@@ -669,22 +673,22 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 InstallSettingMismatch mismatch) {
             List<ServerInterceptor> interceptors = new ArrayList<>();
             // Nearest to Ratis, because other interceptors read the configuration that this one removes.
-            interceptors.add(new SnapshotConfigurationFix(
-                    group -> groups.find(group) == null ? null : groups.server.division(group)));
-            interceptors.add(new AppendEntriesFix(groups.server::get));
+            interceptors.add(
+                    new SnapshotConfigurationFix(group -> groups.find(group) == null ? null : local.division(group)));
+            interceptors.add(new AppendEntriesFix(local::get));
             interceptors.add(new StaleMatchIndexFix(properties, group -> groups.participation(group) != null, group -> {
                 Participation participation = groups.participation(group);
                 return participation != null && participation.standing().is(Standing.Kind.RECOVERING);
             }));
-            interceptors.add(new LeavingLeaderFix(groups.server::get));
-            interceptors.add(new InstalledSnapshotFix(groups.server::get, onDemand::shipped));
+            interceptors.add(new LeavingLeaderFix(local::get));
+            interceptors.add(new InstalledSnapshotFix(local::get, onDemand::shipped));
             interceptors.add(shipping.gate());
             if (shipping.shipsApplications()) {
                 interceptors.addAll(onDemand.gates());
             }
             interceptors.add(mismatch);
             interceptors.add(new PeerDiscovery(
-                    groups.server, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
+                    local, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
             interceptors.add(new HistoryGuard(groups::participation));
             return interceptors;
         }

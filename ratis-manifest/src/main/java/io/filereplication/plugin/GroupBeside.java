@@ -9,6 +9,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.GroupMembers;
+import io.filereplication.setup.GroupRemoval;
 import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.RaftDirectories;
 import io.filereplication.stream.AddressBook;
@@ -74,7 +75,6 @@ final class GroupBeside {
     private static final long FIRST_CHANGE_INDEX = 2;
 
     private static final String CONFIGURATION = "current/raft-meta.conf";
-    private static final String HIDDEN = ".without-log";
     /** In the group's Raft directory: this node has seen a member with committed entries, which may be gone by its next start. */
     private static final String ESTABLISHED = "established";
 
@@ -85,6 +85,8 @@ final class GroupBeside {
     private final RaftGroupId id;
     private final GroupContext context;
     private final SharedParts node;
+    private final LocalServer local;
+    private final AdminClient admin;
     private final UnaryOperator<RaftPeer> where;
     /** True once Ratis has initialized the state machine, which it cannot do twice. */
     private final BooleanSupplier wasServed;
@@ -140,8 +142,10 @@ final class GroupBeside {
         this.id = context.settings().group();
         this.context = context;
         this.node = context.node();
+        this.local = context.server();
+        this.admin = node.admin;
         this.time = context.newScheduler("beside", 1);
-        this.removal = new GroupRemoval(ofApplication, context);
+        this.removal = new GroupRemoval(ofApplication, id, local, node.properties, context.log());
         isFirstStart = !hasMembers(ofApplication);
         if (isFirstStart) {
             // Created in advance, because a leader may store its members here before this class sees the initial ones.
@@ -197,7 +201,7 @@ final class GroupBeside {
             if (Files.isDirectory(directory)
                     && !Files.exists(directory.resolve(CONFIGURATION))
                     && RaftDirectory.examine(directory, properties).isEmpty()) {
-                DurableFiles.LOCAL.move(directory, hidden(directory));
+                DurableFiles.LOCAL.move(directory, RaftDirectory.hidden(directory));
             }
         }
     }
@@ -208,20 +212,20 @@ final class GroupBeside {
      */
     static void unhide(RaftGroupId id, RaftProperties properties) throws IOException {
         for (Path directory : RaftDirectories.of(properties, id)) {
-            if (Files.isDirectory(hidden(directory)) && !Files.exists(directory)) {
+            if (Files.isDirectory(RaftDirectory.hidden(directory)) && !Files.exists(directory)) {
                 for (File file : Objects.requireNonNullElse(
-                        hidden(directory).resolve("current").toFile().listFiles(File::isFile), new File[0])) {
+                        RaftDirectory.hidden(directory)
+                                .resolve("current")
+                                .toFile()
+                                .listFiles(File::isFile),
+                        new File[0])) {
                     if (!file.getName().matches("raft-meta|log_.*")) {
                         Files.delete(file.toPath());
                     }
                 }
-                DurableFiles.LOCAL.move(hidden(directory), directory);
+                DurableFiles.LOCAL.move(RaftDirectory.hidden(directory), directory);
             }
         }
-    }
-
-    static Path hidden(Path directory) {
-        return directory.resolveSibling(directory.getFileName() + HIDDEN);
     }
 
     /** The reason why this node is not in the file group, with the way out. */
@@ -281,15 +285,15 @@ final class GroupBeside {
 
     /** Adds the group to the server if its members can be decided. Returns the reason to poll again. */
     private Optional<String> step() throws IOException {
-        RaftServer server = context.server().started();
+        RaftServer server = local.started();
         if (server == null || server.getLifeCycleState() != LifeCycle.State.RUNNING) {
             return Optional.of("The Raft server does not run");
         }
         checkInitialPeers(server);
-        RaftServer.Division own = context.server().division(ofApplication);
+        RaftServer.Division own = local.division(ofApplication);
         // One thread of Ratis starts all groups, and the application's start may read the status of the files.
         boolean hasStarted = own != null && own.getInfo().getCurrentRole() != null;
-        if (context.server().hasStandIn(id) || (context.division() == null && wasServed.getAsBoolean())) {
+        if (local.hasStandIn(id) || (context.division() == null && wasServed.getAsBoolean())) {
             return Optional.of("The server is removing the file group");
         } else if (context.division() == null && hasStarted && hasMembers(id)) {
             // The application's group was added again. The files may need this server even if that group does not.
@@ -325,7 +329,7 @@ final class GroupBeside {
     }
 
     private Decision decide(RaftPeerId self) throws IOException {
-        RaftServer.Division own = context.server().division(ofApplication);
+        RaftServer.Division own = local.division(ofApplication);
         if (own == null) {
             return new Decision.Wait("until the server has that group: give its id to addGroupBeside");
         }
@@ -355,7 +359,8 @@ final class GroupBeside {
             }
         }
         if (RaftDirectories.of(node.properties, id).stream()
-                .anyMatch(directory -> Files.exists(hidden(directory).resolve(ESTABLISHED)))) {
+                .anyMatch(directory ->
+                        Files.exists(RaftDirectory.hidden(directory).resolve(ESTABLISHED)))) {
             replies.put(self, new Reply.Established(List.of()));
         }
         Decision decision = decide(self, members, replies);
@@ -454,7 +459,7 @@ final class GroupBeside {
     private Reply request(RaftPeer voter) {
         GroupInfoReply info;
         try {
-            info = node.admin.info(id, voter);
+            info = admin.info(id, voter);
         } catch (GroupMismatchException e) {
             return hasDataStream(voter) ? new Reply.Absent() : new Reply.WithoutPlugin();
         } catch (IOException | RuntimeException e) {

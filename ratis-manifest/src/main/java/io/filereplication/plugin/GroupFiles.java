@@ -19,6 +19,7 @@ import io.filereplication.fetch.PeerHealth;
 import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.LogIdentity;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
 import io.filereplication.pull.Puller;
@@ -26,6 +27,7 @@ import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerHost;
 import io.filereplication.pull.PullerPeers;
 import io.filereplication.serve.FileServer;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RemovalNotice;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
@@ -35,6 +37,7 @@ import io.filereplication.stream.DataStreamTransport;
 import io.filereplication.time.Scheduler;
 import io.filereplication.wire.Credentials;
 import io.filereplication.write.LocalNode;
+import io.filereplication.write.Writer;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
@@ -56,7 +59,9 @@ final class GroupFiles {
     final TrashRequests trash;
     final LocalFileReplication replication;
 
-    private final GroupRaft raft;
+    private final Writer writer;
+    private final LogIdentity histories;
+    private final NodeHealth nodeHealth;
     private final PeerHealth health;
     private final String site;
     private final Chain chain;
@@ -65,7 +70,8 @@ final class GroupFiles {
     /** Opens the store, which the Raft layer needs too. {@code files} is not called before the group starts. */
     static LocalFiles openStore(GroupContext context, Manifest manifest, Supplier<GroupFiles> files)
             throws StorageException {
-        ReadAccess readers = context.node().parameters.get(ReadAccess.PARAMETER, ReadAccess.class);
+        SharedParts node = context.node();
+        ReadAccess readers = node.parameters.get(ReadAccess.PARAMETER, ReadAccess.class);
         LocalDisk disk = LocalDisk.open(
                 context.settings().storageRoot(),
                 readers == null ? ReadAccess.UMASK : readers,
@@ -80,11 +86,7 @@ final class GroupFiles {
                     round -> files.get().endRound(round),
                     context.scheduler(),
                     InstantSource.system());
-            opened = Store.open(
-                    disk,
-                    host,
-                    context.node().settings.maxPuts(),
-                    context.node().settings.trash());
+            opened = Store.open(disk, host, node.settings.maxPuts(), node.settings.trash());
             context.scheduler().executeSoon(disk::admitReadersToAll);
             return context.own(opened);
         } finally {
@@ -95,7 +97,9 @@ final class GroupFiles {
     }
 
     GroupFiles(GroupContext context, PullerConfig pull, Manifest manifest, LocalFiles store, GroupRaft raft) {
-        this.raft = raft;
+        this.writer = raft.writer;
+        this.histories = raft.histories();
+        this.nodeHealth = raft.health;
         SharedParts node = context.node();
         GroupSettings settings = context.settings();
         NodeId self = context.self();
@@ -125,7 +129,7 @@ final class GroupFiles {
                 store,
                 new PullerPeers(fetcher, resolver, members, routes),
                 new PullerHost(
-                        raft.writer.opened(),
+                        writer.opened(),
                         settings.events(),
                         context.events(),
                         context.scheduler(),
@@ -154,7 +158,7 @@ final class GroupFiles {
         quorum.requireSecondCopyWhile(removalNotice::isActive);
         if (raft.beside().isPresent()) {
             // The server gets such a group some time after the plugin's start.
-            quorum.awaitFirst(raft.writer.opened(), node.settings.writer().timeout());
+            quorum.awaitFirst(writer.opened(), node.settings.writer().timeout());
         }
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         Forwarder forwarder = new Forwarder(
@@ -164,10 +168,10 @@ final class GroupFiles {
                 manifest,
                 store,
                 puller,
-                raft.writer,
+                writer,
                 quorum,
                 forwarder,
-                raft.health,
+                nodeHealth,
                 settings.copies(),
                 clientScheduler,
                 context.callbacks(),
@@ -175,7 +179,7 @@ final class GroupFiles {
         trash = new TrashRequests(
                 local,
                 credentials,
-                raft.histories().transport(members::all),
+                histories.transport(members::all),
                 context.newScheduler("trash", 1),
                 context.random());
         replication = context.own(new LocalFileReplication(
@@ -184,7 +188,7 @@ final class GroupFiles {
 
     /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */
     private List<HoldAnswer> hold(NodeId member, List<FileToHold> files) throws FetchException, InterruptedException {
-        if (raft.histories().isOther(member)) {
+        if (histories.isOther(member)) {
             throw new FetchException(FetchException.Kind.UNREACHABLE, member + " belongs to another history");
         }
         return fetcher.hold(member, files);
@@ -192,12 +196,12 @@ final class GroupFiles {
 
     /** Never blocks. The future always completes, even if the log accepts nothing. */
     private CompletableFuture<?> endRound(long round) {
-        return raft.writer.endRound(round).response();
+        return writer.endRound(round).response();
     }
 
     /** Call this once a second. See {@link WriteQuorum#check} and {@link PeerHealth#olderBuilds}. */
     void poll(Reachability voters) {
-        quorum.check(voters.withoutFiles()).ifPresent(raft.health::putFailed);
+        quorum.check(voters.withoutFiles()).ifPresent(nodeHealth::putFailed);
         health.olderBuilds(voters.withoutReport());
         voters.arrange(chain, site);
     }

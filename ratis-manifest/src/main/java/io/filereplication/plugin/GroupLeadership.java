@@ -3,15 +3,20 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.Participation;
+import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
 import io.filereplication.membership.Succession;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.status.Stall;
 import io.filereplication.stream.AddressBook;
+import io.filereplication.stream.PortProbes;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CommitNoticeFix;
 import io.filereplication.workaround.PendingTransferFix;
 import io.filereplication.workaround.QuorumLimitsFix;
+import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -23,6 +28,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
 import org.apache.ratis.protocol.ClientId;
@@ -49,7 +55,13 @@ final class GroupLeadership implements Succession.Raft {
     final Reachability reachability;
     private final GroupContext context;
     private final Manifest manifest;
-    private final GroupRaft raft;
+    private final RaftMembership members;
+    private final Participation participation;
+    private final NodeHealth health;
+    private final boolean isGuest;
+    private final Parameters parameters;
+    private final PortProbes portProbes;
+    private final StaleConnectionFix staleConnections;
     private final Succession succession;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
@@ -60,17 +72,24 @@ final class GroupLeadership implements Succession.Raft {
     private volatile boolean isStopping;
 
     GroupLeadership(GroupContext context, Manifest manifest, GroupRaft raft) {
+        SharedParts node = context.node();
         this.context = context;
         this.manifest = manifest;
-        this.raft = raft;
-        transfers = context.node().applicationThreads.newExecutor(context.name() + "-transfer", 1);
+        this.members = raft.members;
+        this.participation = raft.participation;
+        this.health = raft.health;
+        this.isGuest = raft.isGuest();
+        this.parameters = node.parameters;
+        this.portProbes = node.portProbes;
+        this.staleConnections = node.staleConnections;
+        transfers = node.applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
                 MemberTransport.of(context.self(), this::probedVoters, raft.client::send),
                 this::connect,
-                () -> !isStopping && raft.health.isFit() && raft.termReport() != null);
+                () -> !isStopping && health.isFit() && raft.termReport() != null);
         succession = new Succession(reachability, this, context.newLog());
-        if (!RaftServerConfigKeys.Log.logMetadataEnabled(context.node().properties)) {
+        if (!RaftServerConfigKeys.Log.logMetadataEnabled(node.properties)) {
             manifest.watchSessions(
                     new CommitNoticeFix(context::running, context.newScheduler("commits", 1))::onApplied);
         }
@@ -82,24 +101,23 @@ final class GroupLeadership implements Succession.Raft {
 
     /** A closed group replies to nobody, so the reports of the others would look like a blocked port. */
     private List<RaftPeer> probedVoters() {
-        return context.running() == null || !raft.members.voters().contains(context.self())
+        return context.running() == null || !members.voters().contains(context.self())
                 ? List.of()
-                : raft.members.peers(RaftPeerRole.FOLLOWER);
+                : members.peers(RaftPeerRole.FOLLOWER);
     }
 
     private CompletableFuture<?> connect(NodeId voter) {
-        RaftPeer peer = raft.members.peer(voter);
+        RaftPeer peer = members.peer(voter);
         if (peer == null) {
             return CompletableFuture.completedFuture(null);
         }
-        AddressBook addresses = AddressBook.in(context.node().parameters);
+        AddressBook addresses = AddressBook.in(parameters);
         // A missing address has an error of its own.
         return addresses
                 .resolve(peer)
                 .exceptionally(unknown -> "")
-                .thenCompose(address -> address.isEmpty()
-                        ? CompletableFuture.<Void>completedFuture(null)
-                        : context.node().portProbes.connect(address))
+                .thenCompose(address ->
+                        address.isEmpty() ? CompletableFuture.<Void>completedFuture(null) : portProbes.connect(address))
                 .whenComplete((connected, failure) -> {
                     if (failure != null) {
                         addresses.forget(peer);
@@ -140,18 +158,18 @@ final class GroupLeadership implements Succession.Raft {
             // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
             if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
                 BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.seconds() >= seconds;
-                context.node().staleConnections.test(division, RaftIds.peerId(peer), isStalled);
+                staleConnections.test(division, RaftIds.peerId(peer), isStalled);
             }
         });
     }
 
     /** Call this once a second. Never blocks. */
     void poll() {
-        raft.participation.abstainFromVotes(isLogStuck());
+        participation.abstainFromVotes(isLogStuck());
         RaftServer.Division division = context.running();
         if (division != null) {
             watchConnections(division);
-            if (!isOfApplication() && raft.isGuest()) {
+            if (!isOfApplication() && isGuest) {
                 QuorumLimitsFix.apply(division);
             }
             if (isLeader()) {
@@ -180,7 +198,7 @@ final class GroupLeadership implements Succession.Raft {
     }
 
     private boolean isLogStuck() {
-        return !isOfApplication() && raft.health.isLogStuck();
+        return !isOfApplication() && health.isLogStuck();
     }
 
     @Override
@@ -193,9 +211,9 @@ final class GroupLeadership implements Succession.Raft {
 
     @Override
     public boolean hasHighestPriority(NodeId voter) {
-        RaftPeer peer = raft.members.peer(voter);
+        RaftPeer peer = members.peer(voter);
         return peer != null
-                && raft.members.peers(RaftPeerRole.FOLLOWER).stream()
+                && members.peers(RaftPeerRole.FOLLOWER).stream()
                         .allMatch(other -> other.getPriority() <= peer.getPriority());
     }
 

@@ -2,7 +2,12 @@ package io.filereplication.plugin;
 
 import io.filereplication.GroupId;
 import io.filereplication.Problem;
+import io.filereplication.membership.Participation;
+import io.filereplication.metrics.GroupMetrics;
+import io.filereplication.pull.Puller;
+import io.filereplication.serve.FileServer;
 import io.filereplication.stream.DataStreamServing;
+import io.filereplication.write.Writer;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
@@ -17,7 +22,11 @@ final class GroupLifecycle {
 
     private final GroupId group;
     private final GroupRaft raft;
-    private final GroupFiles files;
+    private final Participation participation;
+    private final Writer writer;
+    private final Puller puller;
+    private final FileServer fileServer;
+    private final GroupMetrics metrics;
     private final GroupStatus status;
     private final GroupMonitor monitor;
     private final Runnable startUpgrade;
@@ -38,7 +47,11 @@ final class GroupLifecycle {
             DataStreamServing serving) {
         this.group = group;
         this.raft = raft;
-        this.files = files;
+        this.participation = raft.participation;
+        this.writer = raft.writer;
+        this.puller = files.puller;
+        this.fileServer = files.fileServer;
+        this.metrics = status.metrics;
         this.status = status;
         this.monitor = monitor;
         this.startUpgrade = startUpgrade;
@@ -49,7 +62,7 @@ final class GroupLifecycle {
     void start() {
         if (isStarted.compareAndSet(false, true)) {
             // A program that joins needs the whole id. Ratis's name of a group has only its end.
-            LOG.info("{}: the group's id is {}", status.metrics.member(), group.value());
+            LOG.info("{}: the group's id is {}", metrics.member(), group.value());
             raft.start();
         }
     }
@@ -62,17 +75,17 @@ final class GroupLifecycle {
         if (isMonitoring.compareAndSet(false, true)) {
             monitor.start();
         }
-        if (raft.participation.mayServe() && isServing.compareAndSet(false, true)) {
-            status.metrics.register();
+        if (participation.mayServe() && isServing.compareAndSet(false, true)) {
+            metrics.register();
             startPuller();
             startUpgrade.run();
-            serving.add(group, files.fileServer);
+            serving.add(group, fileServer);
             if (isStopped) {
                 serving.remove(group);
             }
         }
-        if (raft.participation.mayWrite() && isWriting.compareAndSet(false, true)) {
-            raft.writer.start();
+        if (participation.mayWrite() && isWriting.compareAndSet(false, true)) {
+            writer.start();
         }
         if (raft.hasLostLog()) {
             serving.remove(group);
@@ -82,7 +95,7 @@ final class GroupLifecycle {
 
     private void startPuller() {
         try {
-            files.puller.start();
+            puller.start();
         } catch (IllegalStateException e) {
             if (!isStopped) { // otherwise another thread has closed the group, which is fine
                 throw e;
@@ -96,7 +109,7 @@ final class GroupLifecycle {
                 "A newer process of this node has taken over: stop this process. Two processes must not share a node id");
         status.addProblemSource(() -> Optional.of(replaced));
         stopServing();
-        files.puller.close();
+        puller.close();
     }
 
     /** Stops serving for good. Peers then get the same response as from a server without this group. */

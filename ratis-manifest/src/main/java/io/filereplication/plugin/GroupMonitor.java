@@ -3,11 +3,16 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.MembershipReport;
+import io.filereplication.membership.RaftMembership;
+import io.filereplication.membership.Reachability;
+import io.filereplication.pull.Puller;
 import io.filereplication.status.DiskProbe;
 import io.filereplication.status.NodeHealth;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
+import io.filereplication.view.ViewFollowers;
 import io.filereplication.workaround.AcceptLogFix;
 import io.filereplication.workaround.ListenerFix;
 import java.time.Duration;
@@ -24,25 +29,58 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Polls the state of a group for which there are no events: progress, links, writes, the roles of listeners, problems of the membership, and the disks.
- *
- * @param polling has a worker for each of the two polls, so that neither pulls nor a disk that hangs delay the verdicts
  */
-record GroupMonitor(
-        GroupContext context,
-        Manifest manifest,
-        GroupRaft raft,
-        GroupLeadership leadership,
-        GroupFiles files,
-        LocalFiles store,
-        DiskProbe disks,
-        @Nullable Following following,
-        Scheduler polling) {
+final class GroupMonitor {
     private static final Logger LOG = LoggerFactory.getLogger(GroupMonitor.class);
     private static final Duration INTERVAL = Duration.ofSeconds(1);
 
+    private final GroupContext context;
+    private final Manifest manifest;
+    private final RaftMembership members;
+    private final MembershipReport report;
+    private final NodeHealth health;
+    private final RaftHealth ratis;
+    private final Reachability reachability;
+    private final Puller puller;
+    private final ViewFollowers views;
+    private final GroupLeadership leadership;
+    private final GroupFiles files;
+    private final LocalFiles store;
+    private final DiskProbe disks;
+    private final @Nullable Following following;
+    private final Scheduler polling;
+
+    /** {@code polling} has a worker for each poll, so that neither pulls nor a disk that hangs delay the verdicts. */
+    GroupMonitor(
+            GroupContext context,
+            Manifest manifest,
+            GroupRaft raft,
+            GroupLeadership leadership,
+            GroupFiles files,
+            LocalFiles store,
+            DiskProbe disks,
+            @Nullable Following following,
+            Scheduler polling) {
+        this.context = context;
+        this.manifest = manifest;
+        this.members = raft.members;
+        this.report = raft.report;
+        this.health = raft.health;
+        this.ratis = raft.ratis;
+        this.reachability = leadership.reachability;
+        this.puller = files.puller;
+        this.views = files.replication.followers();
+        this.leadership = leadership;
+        this.files = files;
+        this.store = store;
+        this.disks = disks;
+        this.following = following;
+        this.polling = polling;
+    }
+
     /** Call this once. Never blocks. */
     void start() {
-        files.puller.followsLog(raft.health.isFit());
+        puller.followsLog(health.isFit());
         polling.executeSoon(this::pollDisks);
         if (following != null) {
             following.start();
@@ -54,15 +92,15 @@ record GroupMonitor(
     private void poll(Set<Problem> logged) {
         try {
             RaftServer.Division division = context.running();
-            raft.health.update(sample(division));
-            raft.health.updateViews(files.replication.followers().lag());
-            files.puller.followsLog(raft.health.isFit());
+            health.update(sample(division));
+            health.updateViews(views.lag());
+            puller.followsLog(health.isFit());
             if (division != null) {
                 ListenerFix.apply(division, context.scheduler()::executeSoon);
                 AcceptLogFix.apply(division);
             }
             leadership.poll();
-            files.poll(leadership.reachability);
+            files.poll(reachability);
             List<Problem> problems = problems();
             logged.retainAll(problems);
             problems.stream()
@@ -78,25 +116,25 @@ record GroupMonitor(
         Stream<CommitInfoProto> commits = division == null ? Stream.empty() : division.getCommitInfos().stream();
         return new NodeHealth.Sample(
                 division == null ? -1 : division.getRaftLog().getFlushIndex(),
-                raft.members.voters().stream()
+                members.voters().stream()
                         .map(voter -> followers.getOrDefault(voter, -1L))
                         .toList(),
                 commits.mapToLong(CommitInfoProto::getCommitIndex).max().orElse(-1),
                 manifest.appliedIndex(),
-                files.puller.caughtUpIndex(),
-                files.puller.stats(),
-                files.puller.switching(),
+                puller.caughtUpIndex(),
+                puller.stats(),
+                puller.switching(),
                 store.isPutting(),
-                raft.ratis.silence());
+                ratis.silence());
     }
 
     private List<Problem> problems() {
         return Stream.of(
-                        raft.report.exclusion().stream(),
-                        raft.report.problems().stream(),
-                        raft.health.diskProblem().map(RaftHealth.Problem::details).stream(),
+                        report.exclusion().stream(),
+                        report.problems().stream(),
+                        health.diskProblem().map(RaftHealth.Problem::details).stream(),
                         disks.problem().stream(),
-                        leadership.reachability.problems().stream())
+                        reachability.problems().stream())
                 .flatMap(problems -> problems)
                 .toList();
     }

@@ -12,8 +12,11 @@ import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.JoinHandler;
+import io.filereplication.membership.Participation;
+import io.filereplication.membership.RaftMembership;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.pull.PullerConfig;
+import io.filereplication.setup.GroupRemoval;
 import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.RaftDirectories;
 import io.filereplication.status.DiskProbe;
@@ -154,7 +157,7 @@ final class GroupParts implements AutoCloseable {
         JoinHandler joinHandler = enrollment == null
                 ? null
                 : new JoinHandler(
-                        new JoinTarget(raft, files.fetcher, this::changeMembers),
+                        new JoinTarget(raft.members, raft.histories(), files.fetcher, this::changeMembers),
                         context.newScheduler("members", 1),
                         context.newLog());
         requests = new MemberRequests(
@@ -222,6 +225,18 @@ final class GroupParts implements AutoCloseable {
                 .thenComposeAsync(opened -> raft.writer.awaitCurrent(), files.clientScheduler::executeSoon);
     }
 
+    GroupSettings settings() {
+        return context.settings();
+    }
+
+    RaftMembership members() {
+        return raft.members;
+    }
+
+    Participation participation() {
+        return raft.participation;
+    }
+
     MemberChange changeMembers() {
         return new MemberChange(newRatisGroup(), context.scheduler());
     }
@@ -236,8 +251,12 @@ final class GroupParts implements AutoCloseable {
     }
 
     /** Empty unless this group is beside an application's group. */
+    Optional<GroupBeside> beside() {
+        return raft.beside();
+    }
+
     Optional<GroupRemoval> removal() {
-        return raft.beside().map(GroupBeside::removal);
+        return beside().map(GroupBeside::removal);
     }
 
     // The constructor's callbacks cannot read a final field that is assigned later.

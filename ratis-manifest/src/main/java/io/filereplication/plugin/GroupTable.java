@@ -8,6 +8,7 @@ import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.recovery.Survivor;
+import io.filereplication.setup.GroupRemoval;
 import io.filereplication.setup.GroupStorage;
 import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.RaftDirectories;
@@ -245,6 +246,10 @@ final class GroupTable {
         return group;
     }
 
+    private synchronized List<GroupParts> all() {
+        return open.values().stream().map(ReplicatedGroup::parts).toList();
+    }
+
     synchronized @Nullable GroupParts find(RaftGroupId id) {
         ReplicatedGroup group = open.get(id);
         return group == null ? null : group.parts();
@@ -252,13 +257,13 @@ final class GroupTable {
 
     /** Empty unless the file group {@code id} is open, and beside a group of the application. */
     Optional<GroupBeside> beside(RaftGroupId id) {
-        return Optional.ofNullable(find(id)).map(parts -> parts.raft).flatMap(GroupRaft::beside);
+        return Optional.ofNullable(find(id)).flatMap(GroupParts::beside);
     }
 
     /** Decides about the group's Raft RPCs; null for another group. */
     synchronized @Nullable Participation participation(RaftGroupId id) {
         GroupParts group = find(id);
-        return group == null ? outliving.get(id) : group.raft.participation;
+        return group == null ? outliving.get(id) : group.participation();
     }
 
     /**
@@ -324,7 +329,7 @@ final class GroupTable {
      * @throws IllegalStateException after {@link #close()}, or if another server was started before
      */
     void serverStarted(RaftServer started, boolean isExposed) {
-        List<ReplicatedGroup> all;
+        List<GroupParts> all;
         synchronized (this) {
             if (closed) {
                 throw new IllegalStateException("The plugin is closed and cannot be started again: build another one");
@@ -332,9 +337,9 @@ final class GroupTable {
             if (!server.onStarted(started, isExposed)) {
                 return;
             }
-            all = List.copyOf(open.values());
+            all = all();
         }
-        all.forEach(group -> group.parts().lifecycle.start());
+        all.forEach(group -> group.lifecycle.start());
     }
 
     /** Takes the file group beside an application's group off the server, and closes it. Its directories stay. */
@@ -383,11 +388,7 @@ final class GroupTable {
 
     /** Hands over each group that this node leads. The groups still work meanwhile, because this node takes part in the elections. */
     private void resign() {
-        List<ReplicatedGroup> all;
-        synchronized (this) {
-            all = List.copyOf(open.values());
-        }
-        all.stream().map(group -> group.parts().leadership.resign()).toList().forEach(CompletableFuture::join);
+        all().stream().map(group -> group.leadership.resign()).toList().forEach(CompletableFuture::join);
     }
 
     /** Closes all groups in parallel, and waits until the storage of each is closed. Idempotent. */
@@ -398,7 +399,7 @@ final class GroupTable {
         List<RaftGroupId> ids;
         synchronized (this) {
             closed = true;
-            open.forEach((id, group) -> outliving.put(id, group.parts().raft.participation));
+            open.forEach((id, group) -> outliving.put(id, group.parts().participation()));
             outliving.values().forEach(Participation::stopPolling);
             ids = List.copyOf(open.keySet());
             all = new ArrayList<>(closing.values());

@@ -109,7 +109,7 @@ abstract class GroupTransfer {
                     server,
                     replicated == null
                             ? List.of()
-                            : List.copyOf(replicated.context.settings().addresses()));
+                            : List.copyOf(replicated.settings().addresses()));
             Histories histories = replicated == null
                     ? Histories.NONE
                     : new ManifestHistories(

@@ -5,6 +5,8 @@ import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.JoinHandler;
+import io.filereplication.membership.LogIdentity;
+import io.filereplication.membership.RaftMembership;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -17,21 +19,22 @@ import org.apache.ratis.protocol.RaftPeer;
  *
  * <p>The node proves the secret in the handshake for files. A proof in the join request would be a second way to authenticate.
  */
-record JoinTarget(GroupRaft raft, AuthenticatedFetcher fetcher, Supplier<MemberChange> changes)
+record JoinTarget(
+        RaftMembership membership, LogIdentity histories, AuthenticatedFetcher fetcher, Supplier<MemberChange> changes)
         implements JoinHandler.Group {
     @Override
     public List<RaftPeer> members() {
-        return raft.members.all();
+        return membership.all();
     }
 
     @Override
     public void prove(RaftPeer outsider) throws IOException, InterruptedException {
         NodeId id = RaftIds.nodeId(outsider);
-        if (raft.histories().isOther(id)) {
+        if (histories.isOther(id)) {
             throw new IOException(
                     id + " has the log of another history: move its Raft directory away, and start it again");
         }
-        raft.members.expect(outsider);
+        membership.expect(outsider);
         try {
             fetcher.prove(id);
         } catch (FetchException e) {

@@ -7,22 +7,28 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.client.AdminClient;
+import io.filereplication.client.LocalFileReplication;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.GroupMembers;
+import io.filereplication.membership.LogIdentity;
+import io.filereplication.membership.RaftMembership;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.pull.Puller;
 import io.filereplication.setup.PeerDiscovery;
 import io.filereplication.status.Exclusions;
 import io.filereplication.status.MemberAnswer;
 import io.filereplication.status.MemberRequests;
+import io.filereplication.status.Members;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RemovalNotice;
 import io.filereplication.time.Timeouts;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.StagingTimeoutFix;
+import io.filereplication.write.Writer;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.BitSet;
@@ -63,9 +69,14 @@ final class RatisGroup implements MemberChange.Group {
     private final AdminClient admin;
     private final RaftGroupId group;
     private final Manifest manifest;
-    private final GroupRaft raft;
-    private final GroupFiles files;
-    private final GroupStatus status;
+    private final RaftMembership membership;
+    private final LogIdentity histories;
+    private final Writer writer;
+    private final boolean isBeside;
+    private final LocalFileReplication replication;
+    private final Puller puller;
+    private final Members voters;
+    private final Members allMembers;
     private final MemberRequests requests;
     private final @Nullable Following following;
     private final NodeId self;
@@ -87,16 +98,21 @@ final class RatisGroup implements MemberChange.Group {
         this.admin = node.admin;
         this.group = context.settings().group();
         this.manifest = manifest;
-        this.raft = raft;
-        this.files = files;
-        this.status = status;
+        this.membership = raft.members;
+        this.histories = raft.histories();
+        this.writer = raft.writer;
+        this.isBeside = raft.beside().isPresent();
+        this.replication = files.replication;
+        this.puller = files.puller;
+        this.voters = status.voters;
+        this.allMembers = status.members;
         this.requests = requests;
         this.self = context.self();
     }
 
     @Override
     public GroupMembers members() {
-        return new GroupMembers(raft.members.peers(RaftPeerRole.FOLLOWER), raft.members.peers(RaftPeerRole.LISTENER));
+        return new GroupMembers(membership.peers(RaftPeerRole.FOLLOWER), membership.peers(RaftPeerRole.LISTENER));
     }
 
     @Override
@@ -106,7 +122,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public boolean hasLeader() {
-        return status.members.here().leader() != null;
+        return allMembers.here().leader() != null;
     }
 
     @Override
@@ -119,7 +135,7 @@ final class RatisGroup implements MemberChange.Group {
         } catch (MemberChangeException e) {
             throw e;
         } catch (GroupMismatchException e) {
-            if (raft.beside().isPresent()) {
+            if (isBeside) {
                 // The node adds the file group to its server soon after it has become a member of the application's
                 // group, and knows that the file group exists.
                 PeerDiscovery.invite(admin, group, joining);
@@ -180,7 +196,7 @@ final class RatisGroup implements MemberChange.Group {
     public long endRound() throws IOException, InterruptedException {
         // A node that is behind would name a round that is over, and end none.
         long unused = writeEntry();
-        return files.replication.endRound();
+        return replication.endRound();
     }
 
     @Override
@@ -194,7 +210,7 @@ final class RatisGroup implements MemberChange.Group {
     @Override
     public long writeEntry() throws IOException, InterruptedException {
         try {
-            raft.writer.awaitCurrent().get();
+            writer.awaitCurrent().get();
         } catch (ExecutionException e) {
             throw new IOException("No log entry could be written: " + Reasons.of(e), e);
         }
@@ -204,7 +220,7 @@ final class RatisGroup implements MemberChange.Group {
     @Override
     public Map<NodeId, String> notFollowing(long index) throws InterruptedException {
         Map<NodeId, Long> confirmed = context.commitIndexes();
-        NodeStatus own = status.members.here();
+        NodeStatus own = allMembers.here();
         return objections(member -> whyNotFollowing(member, own, confirmed.getOrDefault(member.id(), -1L), index));
     }
 
@@ -241,8 +257,8 @@ final class RatisGroup implements MemberChange.Group {
     private Map<NodeId, String> objections(Function<NodeStatus, Optional<String>> check) throws InterruptedException {
         Map<NodeId, String> objections = new TreeMap<>();
         try {
-            status.voters.nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
-                if (raft.histories().isOther(member)) {
+            voters.nodes(MEMBER_TIMEOUT).get().forEach((member, result) -> {
+                if (histories.isOther(member)) {
                     objections.put(member, "it belongs to another history of the group");
                 } else if (result instanceof MemberAnswer.Silent<NodeStatus> silent) {
                     objections.put(member, "it does not answer (" + silent.reason() + ")");
@@ -259,7 +275,7 @@ final class RatisGroup implements MemberChange.Group {
     /** Leaves out the files that no member has, because no change can harm them. */
     @Override
     public List<FilePath> paths(long index, @Nullable FilePath after) {
-        Set<FileVersion> lost = new HashSet<>(files.puller.unavailable(Integer.MAX_VALUE));
+        Set<FileVersion> lost = new HashSet<>(puller.unavailable(Integer.MAX_VALUE));
         List<FileEntry> page = manifest.page(after, Exclusions.MAX_PATHS);
         while (!page.isEmpty()) {
             List<FilePath> paths = page.stream()
@@ -287,7 +303,7 @@ final class RatisGroup implements MemberChange.Group {
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {
         return member.equals(self)
                 ? CompletableFuture.completedFuture(requests.handle(request).orElseThrow())
-                : raft.histories().transport(List::of).send(member, request);
+                : histories.transport(List::of).send(member, request);
     }
 
     @Override
@@ -306,8 +322,8 @@ final class RatisGroup implements MemberChange.Group {
         } catch (IOException e) {
             // If a follower's reply is lost, Ratis 3.3.0 learns the follower's position only from the reply to the next
             // entry. In an idle group, a change of members would wait forever.
-            var unused = raft.writer.awaitCurrent();
-            NodeId leader = status.members.here().leader();
+            var unused = writer.awaitCurrent();
+            NodeId leader = allMembers.here().leader();
             if (e instanceof ReconfigurationInProgressException && leader != null) {
                 List<RaftPeerId> members =
                         present.all().stream().map(RaftPeer::getId).toList();
@@ -318,7 +334,7 @@ final class RatisGroup implements MemberChange.Group {
         if (present.equals(next)) {
             // A listener that lost its log is added again under its id. The leader notices the loss only at its next
             // entry.
-            var unused = raft.writer.awaitCurrent();
+            var unused = writer.awaitCurrent();
         }
     }
 
@@ -327,7 +343,7 @@ final class RatisGroup implements MemberChange.Group {
      * another history would lead it away for good.
      */
     private RaftClient clientOfLeader(GroupMembers present) {
-        NodeId known = status.members.here().leader();
+        NodeId known = allMembers.here().leader();
         RaftPeerId leader = present.voters().stream()
                 .filter(voter -> RaftIds.nodeId(voter).equals(known))
                 .map(RaftPeer::getId)

@@ -11,18 +11,25 @@ import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
+import io.filereplication.membership.LogIdentity;
+import io.filereplication.membership.Participation;
+import io.filereplication.membership.RaftMembership;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeStats;
+import io.filereplication.status.DiskProbe;
 import io.filereplication.status.MemberAnswer;
+import io.filereplication.status.MemberRequests;
 import io.filereplication.status.Members;
+import io.filereplication.status.NodeHealth;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.time.Callbacks;
+import io.filereplication.upgrade.FormatUpgrade;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -56,14 +63,42 @@ public final class ReplicatedGroup {
 
     private final RaftGroupId id;
     private final GroupParts parts;
+    private final GroupContext context;
+    private final LocalFileReplication replication;
+    private final Puller puller;
+    private final FileServer fileServer;
+    private final RaftMembership membership;
+    private final Participation participation;
+    private final LogIdentity histories;
+    private final RaftHealth ratis;
+    private final NodeHealth health;
+    private final GroupStatus status;
+    private final MemberRequests requests;
+    private final FormatUpgrade upgrade;
+    private final DiskProbe disks;
 
     /** The application's group that this group is beside, or else {@link #id}. */
     private final RaftGroupId owner;
 
     ReplicatedGroup(GroupParts parts, RaftGroupId owner) {
+        GroupFiles files = parts.files;
+        GroupRaft raft = parts.raft;
         this.owner = owner;
-        this.id = parts.context.settings().group();
         this.parts = parts;
+        this.context = parts.context;
+        this.id = context.settings().group();
+        this.replication = files.replication;
+        this.puller = files.puller;
+        this.fileServer = files.fileServer;
+        this.membership = raft.members;
+        this.participation = raft.participation;
+        this.histories = raft.histories();
+        this.ratis = raft.ratis;
+        this.health = raft.health;
+        this.status = parts.status;
+        this.requests = parts.requests;
+        this.upgrade = parts.upgrade;
+        this.disks = parts.disks;
     }
 
     public RaftGroupId id() {
@@ -72,13 +107,13 @@ public final class ReplicatedGroup {
 
     /** The group's files, as seen from this node. */
     public FileReplication files() {
-        return parts.files.replication;
+        return replication;
     }
 
     /** The same object as {@link #files}, with the further methods that the commands need. */
     @Internal
     public LocalFileReplication localFiles() {
-        return parts.files.replication;
+        return replication;
     }
 
     /** This node's manifest. {@link Manifest#addListener} reports its changes. */
@@ -92,7 +127,7 @@ public final class ReplicatedGroup {
      * query of the application itself. Never blocks.
      */
     public Optional<ByteString> answer(ByteString request) {
-        return parts.requests.handle(request);
+        return requests.handle(request);
     }
 
     /**
@@ -100,7 +135,7 @@ public final class ReplicatedGroup {
      * contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
-        parts.raft.ratis.logFailed(cause);
+        ratis.logFailed(cause);
     }
 
     /**
@@ -112,7 +147,7 @@ public final class ReplicatedGroup {
      * old build again. You also need this call if your state machine does not pass stale reads to {@link #answer}.
      */
     public void forceFirstEntry() {
-        parts.raft.participation.forceFirstEntry();
+        participation.forceFirstEntry();
     }
 
     GroupParts parts() {
@@ -125,22 +160,22 @@ public final class ReplicatedGroup {
      * its disk hangs or fails. Newer files can be missing. Takes no lock. {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
      */
     public boolean fullyCaughtUp() {
-        return parts.files.puller.fullyCaughtUp();
+        return puller.fullyCaughtUp();
     }
 
     /** Returns true once the manifest and the disk have been compared, and stays true. Files can still be missing. Takes no lock. */
     public boolean catchUpCompleted() {
-        return parts.files.puller.catchUpCompleted();
+        return puller.catchUpCompleted();
     }
 
     /** The log index up to which this node has every wanted file of the manifest; -1 if that is not known. Takes no lock. */
     public long caughtUpIndex() {
-        return parts.files.puller.caughtUpIndex();
+        return puller.caughtUpIndex();
     }
 
     /** Up to {@code limit} files that no member has, according to the replies of all members. */
     public List<FileVersion> unavailable(int limit) {
-        return parts.files.puller.unavailable(limit);
+        return puller.unavailable(limit);
     }
 
     /**
@@ -148,7 +183,7 @@ public final class ReplicatedGroup {
      * after you have freed disk space. Never blocks.
      */
     public void runCatchUp() {
-        parts.files.puller.runCatchUp();
+        puller.runCatchUp();
     }
 
     /**
@@ -156,32 +191,32 @@ public final class ReplicatedGroup {
      * removed. Never blocks.
      */
     public void pausePulling() {
-        parts.files.puller.pause();
+        puller.pause();
     }
 
     /** Ends {@link #pausePulling}, also after {@link #drain}. Never blocks. */
     public void resumePulling() {
-        parts.files.puller.resume();
+        puller.resume();
     }
 
     /** Tells peers that this node is busy until {@link #resumeServing} or a restart. Running transfers continue. Never blocks. */
     public void pauseServing() {
-        parts.files.fileServer.pause();
+        fileServer.pause();
     }
 
     /** Ends {@link #pauseServing}, also after {@link #drain}. Never blocks. */
     public void resumeServing() {
-        parts.files.fileServer.resume();
+        fileServer.resume();
     }
 
     /** The current numbers of pulling: missing files, running pulls, failures. */
     public PullerStats pullStats() {
-        return parts.files.puller.stats();
+        return puller.stats();
     }
 
     /** The current numbers of this node's responses to its peers. */
     public ServeStats serveStats() {
-        return parts.files.fileServer.stats();
+        return fileServer.stats();
     }
 
     /**
@@ -203,7 +238,7 @@ public final class ReplicatedGroup {
      */
     @Deprecated
     public Puller puller() {
-        return parts.files.puller;
+        return puller;
     }
 
     /**
@@ -214,7 +249,7 @@ public final class ReplicatedGroup {
     @Deprecated
     @Internal
     public FileServer fileServer() {
-        return parts.files.fileServer;
+        return fileServer;
     }
 
     /**
@@ -226,7 +261,7 @@ public final class ReplicatedGroup {
     @Deprecated
     @Internal
     public GroupMetrics metrics() {
-        return parts.status.metrics;
+        return status.metrics;
     }
 
     /**
@@ -241,24 +276,24 @@ public final class ReplicatedGroup {
     public void addProblemSource(Problem.Code code, Supplier<Optional<String>> source) {
         Objects.requireNonNull(code, "code");
         Objects.requireNonNull(source, "source");
-        parts.status.addProblemSource(() -> source.get().map(code::problem));
+        status.addProblemSource(() -> source.get().map(code::problem));
     }
 
     /** The status of this node and of the other members, each as reported by the member itself. */
     public Members members() {
-        return parts.status.members;
+        return status.members;
     }
 
     /** Returns true if the member's log belongs to another history of this group, so that its log indexes mean nothing here. */
     public boolean hasOtherHistory(NodeId member) {
-        return parts.raft.histories().isOther(member);
+        return histories.isOther(member);
     }
 
     /**
      * How long ago the member last replied to a request of this process, to within ten seconds. Empty if it never did.
      */
     public Optional<Duration> sinceAnswer(NodeId member) {
-        return parts.raft.histories().sinceResponse(member);
+        return histories.sinceResponse(member);
     }
 
     /**
@@ -266,7 +301,7 @@ public final class ReplicatedGroup {
      * while this node does not serve the group.
      */
     public List<RaftPeer> peers(RaftPeerRole role) {
-        return parts.raft.members.peers(role);
+        return membership.peers(role);
     }
 
     /** Begins a change that adds or removes a member and keeps every file safe. */
@@ -300,7 +335,7 @@ public final class ReplicatedGroup {
      * @throws IllegalStateException unless the files are beside a group of the application
      */
     public void allowBootstrap() {
-        parts.raft.beside().orElseThrow(this::notBeside).allowBootstrap();
+        parts.beside().orElseThrow(this::notBeside).allowBootstrap();
     }
 
     private IllegalStateException notBeside() {
@@ -328,7 +363,7 @@ public final class ReplicatedGroup {
      * @throws IOException if a voter or a running listener does not understand the format, or the log does not accept the entry
      */
     public int enableNewestFormat() throws IOException, InterruptedException {
-        return parts.upgrade.enableNow(absentListeners());
+        return upgrade.enableNow(absentListeners());
     }
 
     private Set<NodeId> absentListeners() {
@@ -356,8 +391,8 @@ public final class ReplicatedGroup {
      * everything that is committed now and has recorded the confirmation.
      */
     public CompletableFuture<Void> acceptManifestAsync() {
-        Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks::acceptRoot, CompletionException::new);
-        Callbacks callbacks = parts.context.callbacks();
+        Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(disks::acceptRoot, CompletionException::new);
+        Callbacks callbacks = context.callbacks();
         CompletableFuture<Void> accepted =
                 Callbacks.forPlugin(localFiles().acceptManifestAsync()).thenRunAsync(acceptRoot, callbacks.own());
         return callbacks.handOver(accepted, done -> null);
@@ -383,8 +418,8 @@ public final class ReplicatedGroup {
 
     /** The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage root that has vanished. */
     public Optional<RaftHealth.Problem> raftProblem() {
-        GroupRaft raft = parts.raft;
-        return raft.ratis.problem().or(() -> raft.health.diskProblem().filter(RaftHealth.Problem::needsRestart));
+
+        return ratis.problem().or(() -> health.diskProblem().filter(RaftHealth.Problem::needsRestart));
     }
 
     /**
@@ -396,7 +431,7 @@ public final class ReplicatedGroup {
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        return localFiles().drain(parts.files.fileServer, timeout);
+        return localFiles().drain(fileServer, timeout);
     }
 
     /**
@@ -407,7 +442,7 @@ public final class ReplicatedGroup {
      * @return false if the socket cannot be opened. A warning in the log has the reason
      */
     public boolean openControlSocket(Path directory) {
-        return ControlDirectory.open(Objects.requireNonNull(directory, "directory"), this, owner)
+        return ControlDirectory.open(Objects.requireNonNull(directory, "directory"), this, context, owner)
                 .filter(parts::closeFirst)
                 .isPresent();
     }

@@ -115,10 +115,7 @@ final class ServerInspection {
             return;
         }
         for (RaftGroupId own : fileGroups.withFilesBeside()) {
-            GroupParts files = fileGroups.find(GroupBeside.idOf(own));
-            if (files != null) {
-                files.raft.beside().ifPresent(beside -> beside.checkInitialPeers(server));
-            }
+            fileGroups.beside(GroupBeside.idOf(own)).ifPresent(beside -> beside.checkInitialPeers(server));
         }
         Findings findings = checkServer(server);
         boolean hasServerMistake = findings.hasMistake();
@@ -242,10 +239,10 @@ final class ServerInspection {
     /** The addresses in the settings of {@code files} take precedence over those in the group's configuration. */
     private Findings checkAddresses(RaftServer server, RaftGroup group, @Nullable GroupParts files) {
         List<RaftPeer> members = group.getPeers().stream()
-                .map(peer -> files == null ? peer : files.raft.members.where(peer))
+                .map(peer -> files == null ? peer : files.members().where(peer))
                 .toList();
         boolean canDiscover = ServerPorts.isOnGrpc(node.properties, node.parameters);
-        boolean isBeside = files != null && files.raft.beside().isPresent();
+        boolean isBeside = files != null && files.beside().isPresent();
         return Rules.apply(new GroupAddresses(
                 server, group.getGroupId(), members, addresses, canDiscover, files != null, isBeside));
     }

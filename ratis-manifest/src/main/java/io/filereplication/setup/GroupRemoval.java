@@ -1,10 +1,10 @@
-package io.filereplication.plugin;
+package io.filereplication.setup;
 
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.disk.DurableFiles;
+import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.RaftDirectory;
-import io.filereplication.setup.RaftDirectories;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -30,31 +30,36 @@ import org.slf4j.LoggerFactory;
  * renames the directory at that moment, and back when the group is opened again. The directory keeps its log and its
  * vote, so the other members see only a member that was down. Thread-safe.
  */
-final class GroupRemoval {
+public final class GroupRemoval {
     private static final Logger LOG = LoggerFactory.getLogger(GroupRemoval.class);
 
     private final RaftGroupId ofApplication;
     private final RaftGroupId id;
-    private final GroupContext context;
+    private final LocalServer local;
+    private final RaftProperties properties;
+    private final NodeLog log;
     private volatile Optional<Problem> problem = Optional.empty();
     /** The thread in {@link #removeFromServer}. Ratis notifies on the caller's thread, and does not name the request. */
     private volatile @Nullable Thread ownRemover;
 
-    GroupRemoval(RaftGroupId ofApplication, GroupContext context) {
+    public GroupRemoval(
+            RaftGroupId ofApplication, RaftGroupId id, LocalServer local, RaftProperties properties, NodeLog log) {
         this.ofApplication = ofApplication;
-        this.id = context.settings().group();
-        this.context = context;
+        this.id = id;
+        this.local = local;
+        this.properties = properties;
+        this.log = log;
     }
 
     /** Gives the directory of a removed file group its name back. Call this before the group is opened. */
-    static void bringBack(RaftGroupId id, RaftProperties properties) throws IOException {
+    public static void bringBack(RaftGroupId id, RaftProperties properties) throws IOException {
         List<Path> directories = RaftDirectories.of(properties, id);
         for (Path directory : directories) {
             Path aside = RaftDirectory.removed(directory);
             if (!Files.isDirectory(aside)) {
                 continue;
             }
-            if (directories.stream().anyMatch(each -> Files.exists(each) || Files.exists(GroupBeside.hidden(each)))) {
+            if (directories.stream().anyMatch(each -> Files.exists(each) || Files.exists(RaftDirectory.hidden(each)))) {
                 // An older release has created the group again, and may have voted since.
                 Path outdated = aside.resolveSibling(aside.getFileName() + "-" + UUID.randomUUID());
                 DurableFiles.LOCAL.move(aside, outdated);
@@ -67,13 +72,13 @@ final class GroupRemoval {
     }
 
     /** Present after an unwanted removal. */
-    Optional<Problem> problem() {
+    public Optional<Problem> problem() {
         return problem;
     }
 
     /** Removes the file group because the application's group has left, and keeps its directory. Blocks. */
-    void removeFromServer() {
-        RaftServer server = context.server().get();
+    public void removeFromServer() {
+        RaftServer server = local.get();
         if (server == null) {
             return;
         }
@@ -88,7 +93,7 @@ final class GroupRemoval {
     }
 
     /** Returns true if the removal that Ratis is reporting takes the files away from an existing group. */
-    boolean isUnwanted() {
+    public boolean isUnwanted() {
         // A group that has a directory either runs, or returns at the next start.
         return !Thread.currentThread().equals(ownRemover)
                 && directories(ofApplication).stream().anyMatch(Files::exists);
@@ -99,14 +104,14 @@ final class GroupRemoval {
      *
      * @throws UncheckedIOException if the directory cannot be moved. Ratis then fails the request and deletes nothing
      */
-    void moveAside() {
+    public void moveAside() {
         Problem removed =
                 Code.FILE_GROUP_REMOVED.problem("The file group " + id + " was removed from this server, although "
                         + ofApplication
                         + " still exists. Its manifest is kept: restart this server. If your program removes the"
                         + " groups that it does not know, give it FileReplicationServer.asRaftServer()");
         problem = Optional.of(removed);
-        context.log().error(LOG, "{}", removed);
+        log.error(LOG, "{}", removed);
         for (Path directory : directories(id)) {
             try {
                 if (Files.exists(directory)) {
@@ -120,6 +125,6 @@ final class GroupRemoval {
     }
 
     private List<Path> directories(RaftGroupId group) {
-        return RaftDirectories.of(context.node().properties, group);
+        return RaftDirectories.of(properties, group);
     }
 }
