@@ -1,7 +1,6 @@
 package io.filereplication.plugin;
 
 import io.filereplication.FilePath;
-import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
 import io.filereplication.ids.RaftIds;
@@ -25,6 +24,7 @@ import io.filereplication.status.MemberRequests;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.Store;
 import io.filereplication.stream.DataStreamServing;
+import io.filereplication.time.Scheduler;
 import io.filereplication.upgrade.FormatUpgrade;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -62,6 +62,7 @@ final class GroupParts implements AutoCloseable {
     final MemberRequests requests;
 
     private final Closer closer;
+    private final LocalFiles store;
     /** Null if the application's own state machine contains the manifest. */
     private final @Nullable ManifestStateMachine stateMachine;
 
@@ -110,39 +111,56 @@ final class GroupParts implements AutoCloseable {
             Runnable onRemoved)
             throws StorageException {
         this.closer = closer;
-        GroupId id = RaftIds.groupId(settings.group());
         PullLatencies latencies = new PullLatencies();
-        PullerConfig pull = host.node().settings.pull().of(id, settings.filter(), latencies);
+        PullerConfig pull = pullerConfig(host.node().settings, settings, latencies);
         int threads = pull.threads() + Store.SYNC_THREADS; // the fsyncs of a batch must not displace other work
         context = new GroupContext(host.node(), host.server(), settings, closer, threads);
-        Manifest own = settings.manifest();
-        stateMachine = own == null ? new ManifestStateMachine(id, new Observer(onRemoved)) : null;
-        manifest = stateMachine == null ? Objects.requireNonNull(own) : stateMachine.manifest();
-        if (stateMachine != null) {
-            requireOwn(stateMachine, host.node().properties, settings.group());
-        }
-        LocalFiles store = GroupFiles.openStore(context, manifest, this::files);
-        raft = new GroupRaft(
-                context,
-                manifest,
-                stateMachine,
-                store,
-                enrollment,
-                beside,
-                () -> lifecycle().onStandingChecked());
+
+        // Each step uses only the fields that are assigned above it, except in callbacks.
+        stateMachine = settings.manifest() == null ? newStateMachine(host.node().properties, onRemoved) : null;
+        manifest = stateMachine == null ? Objects.requireNonNull(settings.manifest()) : stateMachine.manifest();
+        store = GroupFiles.openStore(context, manifest, this::files);
+
+        raft = new GroupRaft(context, manifest, stateMachine, store, enrollment, beside, this::onStandingChecked);
         leadership = new GroupLeadership(context, manifest, raft);
         files = new GroupFiles(context, pull, manifest, store, raft);
-        following = beside == null
-                ? null
-                : new Following(
-                        context,
-                        beside,
-                        host.followsMembers(),
-                        raft.members::where,
-                        this::newRatisGroup,
-                        leadership::transferTo);
+        following = beside == null ? null : newFollowing(beside, host.followsMembers());
+
         disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
-        status = new GroupStatus(
+        status = newStatus(latencies, host.snapshots());
+        requests = newRequests(enrollment == null ? null : newJoinHandler());
+        upgrade = newUpgrade(settings.storageRoot());
+
+        lifecycle = newLifecycle(host.serving());
+        subscribe();
+    }
+
+    private static PullerConfig pullerConfig(
+            ReplicationSettings ofNode, GroupSettings ofGroup, PullLatencies latencies) {
+        return ofNode.pull().of(RaftIds.groupId(ofGroup.group()), ofGroup.filter(), latencies);
+    }
+
+    /** Fails if another state machine has written the group's Raft directory. */
+    private ManifestStateMachine newStateMachine(RaftProperties properties, Runnable onRemoved)
+            throws StorageException {
+        ManifestStateMachine machine = new ManifestStateMachine(context.id(), new Observer(onRemoved));
+        for (Path directory : RaftDirectories.of(properties, settings().group())) {
+            try {
+                machine.requireOwn(directory, properties);
+            } catch (IOException e) {
+                throw GroupRaft.unusable(directory, e);
+            }
+        }
+        return machine;
+    }
+
+    private Following newFollowing(RaftGroupId ofApplication, boolean follows) {
+        return new Following(
+                context, ofApplication, follows, raft.members::where, this::newRatisGroup, leadership::transferTo);
+    }
+
+    private GroupStatus newStatus(PullLatencies latencies, SnapshotReport snapshots) {
+        return new GroupStatus(
                 context,
                 manifest,
                 stateMachine,
@@ -152,15 +170,18 @@ final class GroupParts implements AutoCloseable {
                 files,
                 disks,
                 latencies,
-                host.snapshots(),
+                snapshots,
                 following == null ? Optional::empty : following::problem);
-        JoinHandler joinHandler = enrollment == null
-                ? null
-                : new JoinHandler(
-                        new JoinTarget(raft.members, raft.histories(), files.fetcher, this::changeMembers),
-                        context.newScheduler("members", 1),
-                        context.newLog());
-        requests = new MemberRequests(
+    }
+
+    private JoinHandler newJoinHandler() {
+        JoinTarget target = new JoinTarget(raft.members, raft.histories(), files.fetcher, this::changeMembers);
+        return new JoinHandler(target, context.newScheduler("members", 1), context.newLog());
+    }
+
+    /** {@code joinHandler} is null in an application's own server, which adds no node on request. */
+    private MemberRequests newRequests(@Nullable JoinHandler joinHandler) {
+        return new MemberRequests(
                 status.local,
                 raft.participation::describe,
                 joinHandler == null ? peer -> JoinReply.NONE : joinHandler::handle,
@@ -168,42 +189,29 @@ final class GroupParts implements AutoCloseable {
                 files.trash::handle,
                 leadership.reachability::report,
                 files.removalNotice::renew);
-        upgrade = new FormatUpgrade(
+    }
+
+    private FormatUpgrade newUpgrade(Path storageRoot) {
+        return new FormatUpgrade(
                 manifest,
                 LogEntries.FORMAT,
                 raft.members::members,
                 raft.writer,
-                settings.storageRoot().resolve(FilePath.RESERVED_SEGMENT).resolve("upgrade"),
+                storageRoot.resolve(FilePath.RESERVED_SEGMENT).resolve("upgrade"),
                 InstantSource.system(),
                 context.newLog());
-        GroupMonitor monitor = new GroupMonitor(
-                context,
-                manifest,
-                raft,
-                leadership,
-                files,
-                store,
-                disks,
-                following,
-                context.newScheduler("monitor", 2));
-        Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler);
-        lifecycle = new GroupLifecycle(id, raft, files, status, monitor, startUpgrade, host.serving());
-        subscribe(store);
     }
 
-    private static void requireOwn(ManifestStateMachine machine, RaftProperties properties, RaftGroupId group)
-            throws StorageException {
-        for (Path directory : RaftDirectories.of(properties, group)) {
-            try {
-                machine.requireOwn(directory, properties);
-            } catch (IOException e) {
-                throw GroupRaft.unusable(directory, e);
-            }
-        }
+    private GroupLifecycle newLifecycle(DataStreamServing serving) {
+        Scheduler polling = context.newScheduler("monitor", 2);
+        GroupMonitor monitor =
+                new GroupMonitor(context, manifest, raft, leadership, files, store, disks, following, polling);
+        Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler);
+        return new GroupLifecycle(context.id(), raft, files, status, monitor, startUpgrade, serving);
     }
 
     /** Subscribes the parts to the events of the parts that were created before them. */
-    private void subscribe(LocalFiles store) {
+    private void subscribe() {
         manifest.addListener(files.puller);
         manifest.beforeSnapshots(store::recordLosses);
         // A leader acknowledges its entries to nobody, so only applying them reports their arrival.
@@ -265,8 +273,8 @@ final class GroupParts implements AutoCloseable {
         return files;
     }
 
-    private GroupLifecycle lifecycle() {
-        return lifecycle;
+    private void onStandingChecked() {
+        lifecycle.onStandingChecked();
     }
 
     boolean hasStateMachine() {
