@@ -212,18 +212,15 @@ final class GroupBeside {
      */
     static void unhide(RaftGroupId id, RaftProperties properties) throws IOException {
         for (Path directory : RaftDirectories.of(properties, id)) {
-            if (Files.isDirectory(RaftDirectory.hidden(directory)) && !Files.exists(directory)) {
+            Path hidden = RaftDirectory.hidden(directory);
+            if (Files.isDirectory(hidden) && !Files.exists(directory)) {
                 for (File file : Objects.requireNonNullElse(
-                        RaftDirectory.hidden(directory)
-                                .resolve("current")
-                                .toFile()
-                                .listFiles(File::isFile),
-                        new File[0])) {
+                        hidden.resolve("current").toFile().listFiles(File::isFile), new File[0])) {
                     if (!file.getName().matches("raft-meta|log_.*")) {
                         Files.delete(file.toPath());
                     }
                 }
-                DurableFiles.LOCAL.move(RaftDirectory.hidden(directory), directory);
+                DurableFiles.LOCAL.move(hidden, directory);
             }
         }
     }

@@ -8,6 +8,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.membership.Reachability;
 import io.filereplication.metrics.GroupMetrics;
+import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.metrics.PullLatencies;
 import io.filereplication.metrics.Reading;
 import io.filereplication.metrics.SnapshotMetrics.Numbers;
@@ -101,7 +102,8 @@ final class GroupStatus {
                 hostOf(local));
         metrics = context.own(
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
-        context.own(context.node().metrics.add(metrics));
+        NodeMetrics ofNode = context.node().metrics;
+        context.own(ofNode.add(metrics));
         Function<Supplier<Collection<RaftPeer>>, Members> collecting = peers ->
                 new Members(self, local::node, local::file, raft.histories().transport(peers), context.callbacks());
         members = collecting.apply(raft.members::all);
