@@ -27,12 +27,19 @@ final class ControlDirectory {
     /** This class is above the plugin, and is loaded only for a program that uses it. A shading tool relocates the string too. */
     private static final String CONTROL_SERVER = "io.filereplication.node.command.ControlServer";
 
+    private static final String MISSING_MODULE = "it needs the module jdk.net to check which user connects."
+            + " Pass --add-modules jdk.net to java, and to jlink if you build your own runtime";
+
     private ControlDirectory() {}
 
     /** Returns the open socket, or nothing after a warning. {@code owner} is the id by which the application knows the group. */
     static Optional<AutoCloseable> open(
             Path directory, ReplicatedGroup group, GroupContext context, RaftGroupId owner) {
         Path socket = directory.toAbsolutePath().resolve("control.socket");
+        if (ModuleLayer.boot().findModule("jdk.net").isEmpty()) {
+            context.log().warn(LOG, "runs without the control socket {}: {}", socket, MISSING_MODULE);
+            return Optional.empty();
+        }
         AutoCloseable server;
         try {
             Files.createDirectories(directory);
