@@ -25,7 +25,7 @@ import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.TimeDuration;
 
-/** A Ratis server whose log entries name replicated files. See "A log entry that names a file" in docs/embedding.md. */
+/** A Ratis server whose log entries name replicated files. See "A log entry that names a file" in docs/advanced-embedding.md. */
 final class BulkLoadServer implements AutoCloseable {
     private static final RetryPolicy FOR_30_SECONDS =
             RetryPolicies.retryUpToMaximumCountWithFixedSleep(300, TimeDuration.ONE_SECOND.multiply(0.1));

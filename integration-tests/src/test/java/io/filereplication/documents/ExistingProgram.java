@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -38,8 +39,10 @@ import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 
-/** A member of a Ratis program with one group and a counter. It runs without the plugin, or with a snippet of embedding.md. */
+/** A member of a Ratis program with one group and a counter. It runs without the plugin, or with a snippet of the manual. */
 final class ExistingProgram implements AutoCloseable {
+    private static final String BUILDER = "FileReplicationServer.newBuilder()";
+
     /** This member, with its data stream address. */
     final RaftPeer peer;
 
@@ -61,9 +64,11 @@ final class ExistingProgram implements AutoCloseable {
         Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
     }
 
-    /** The first snippet of embedding.md that contains {@code words}. */
+    /** The first snippet of the two pages about embedding that contains {@code words}. */
     static Documents.Block snippet(String words) throws IOException {
-        return Documents.blocks(Documents.root().resolve("docs/embedding.md"), "java").stream()
+        return Stream.concat(
+                        Documents.blocks(Documents.root().resolve("docs/embedding.md"), "java").stream(),
+                        Documents.blocks(Documents.root().resolve("docs/advanced-embedding.md"), "java").stream())
                 .filter(block -> block.text().contains(words))
                 .findFirst()
                 .orElseThrow();
@@ -71,11 +76,21 @@ final class ExistingProgram implements AutoCloseable {
 
     /** Starts the program with the README's snippet. */
     void startWithBuilder(RaftGroup members) throws Exception {
+        startWithBuilder(members, BUILDER);
+    }
+
+    /** Starts the program with the README's snippet, and the manual's call for TLS. */
+    void startWithTls(RaftGroup members) throws Exception {
+        startWithBuilder(members, snippet("options.tlsFromSecret()").text().replace(";", ""));
+    }
+
+    private void startWithBuilder(RaftGroup members, String builder) throws Exception {
         group = members.getGroupId();
         counter = new Counter();
-        Documents.Block documented = snippet("FileReplicationServer.newBuilder()");
+        Documents.Block documented = snippet(BUILDER);
         String text = documented
                 .text()
+                .replace(BUILDER, builder)
                 .replace("6002", Integer.toString(port(peer.getDataStreamAddress())))
                 .replace("\"data\"", "\"" + directory + "\"");
         owner = (FileReplicationServer) Snippets.run(
@@ -94,6 +109,25 @@ final class ExistingProgram implements AutoCloseable {
                 .get(0);
         plugin = owner.plugin();
         server = owner.server();
+    }
+
+    /** Runs the snippet that contains {@code words} in this member, and returns the values of {@code results}. */
+    List<?> run(String words, Map<String, Object> given, String... results) throws Exception {
+        Documents.Block documented = snippet(words);
+        String text = documented.text().replace("\"data/", "\"" + directory + "/");
+        Map<String, Object> variables = new HashMap<>(given);
+        variables.put("server", owner);
+        variables.put("files", owner.files(group));
+        return Snippets.run(
+                new Documents.Block(documented.document(), "", documented.line(), text),
+                variables,
+                List.of(results),
+                directory.resolve("classes"));
+    }
+
+    /** This member as a program without files knows it. */
+    RaftPeer plainPeer() {
+        return RaftPeer.newBuilder(peer).setDataStreamAddress("").build();
     }
 
     /** Starts the program as it was before the plugin, so its peers have no data stream addresses. */

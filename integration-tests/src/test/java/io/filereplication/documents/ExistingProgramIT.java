@@ -8,6 +8,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.FollowedViews;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.wire.ClusterSecrets;
@@ -37,7 +38,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A Ratis program that has a log and snapshots gets a snippet of embedding.md, correctly and with its likely mistakes. */
+/** A Ratis program that has a log and snapshots gets a snippet of the manual, correctly and with its likely mistakes. */
 @Timeout(300)
 class ExistingProgramIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
@@ -172,13 +173,7 @@ class ExistingProgramIT {
     void getsFilesFromTheBuilderAndKeepsThemThroughARollbackAndASwitchToThePlugin() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
-        RaftGroup group = RaftGroup.valueOf(
-                id,
-                Stream.of(n1, n2)
-                        .map(each -> RaftPeer.newBuilder(each.peer)
-                                .setDataStreamAddress("")
-                                .build())
-                        .toList());
+        RaftGroup group = RaftGroup.valueOf(id, n1.plainPeer(), n2.plainPeer());
         n1.startWithoutPlugin(group);
         n2.startWithoutPlugin(group);
         assertThat(increment(group)).isEqualTo(1);
@@ -202,6 +197,44 @@ class ExistingProgramIT {
         put(n2, "b");
         awaitFile(n1, "b");
         assertThat(n2.files().files().get(FilePath.of("a"))).isNotNull();
+    }
+
+    @Test
+    void writesReadsAndReplacesAMemberWithTlsAsTheManualSays() throws Exception {
+        ExistingProgram n1 = member("n1");
+        ExistingProgram n2 = member("n2");
+        ExistingProgram n3 = member("n3");
+        ExistingProgram n4 = member("n4");
+        RaftGroup group = RaftGroup.valueOf(id, n1.plainPeer(), n2.plainPeer(), n3.plainPeer());
+        byte[] content = {1, 2, 3};
+        Map<String, Object> given = Map.of(
+                "group", group,
+                "source", Files.write(directory.resolve("source"), content),
+                "n1", n1.plainPeer(),
+                "n2", n2.plainPeer(),
+                "n3", n3.plainPeer(),
+                "n4", n4.plainPeer());
+        List<ExistingProgram> first = List.of(n1, n2, n3);
+        for (ExistingProgram each : first) {
+            each.startWithTls(group);
+        }
+        await().atMost(TIMEOUT)
+                .until(() -> first.stream().allMatch(each -> each.files().fullyCaughtUp()));
+
+        n3.run("files.put(", given);
+        assertThat(n2.run("files.awaitLocal(", given, "content").get(0)).isEqualTo(content);
+
+        n4.startWithTls(RaftGroup.valueOf(id));
+        n1.run("admin().setConfiguration(", given);
+        n1.run("awaitRemoved(", given);
+        n3.close();
+
+        try (FollowedViews views = (FollowedViews)
+                        n4.run("acquireCurrent(", given, "views").get(0);
+                FollowedViews.Lease lease = views.acquire(TIMEOUT)) {
+            assertThat(lease.directory().resolve("sales/1.parquet")).hasBinaryContent(content);
+        }
+        assertThat(n4.files().peers(RaftPeerRole.FOLLOWER)).containsExactlyInAnyOrder(n1.peer, n2.peer, n4.peer);
     }
 
     @Test

@@ -20,7 +20,7 @@ import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the example of docs/embedding.md that opens a puller with its own fetcher and resolver. */
+/** Runs the example of docs/advanced-embedding.md that opens a puller with its own fetcher and resolver. */
 class OwnPullerIT {
     @TempDir
     Path directory;

@@ -112,11 +112,13 @@ class ReadmeTest {
     }
 
     @Test
-    void theLuceneExampleDependsOnThisVersion() throws Exception {
+    void theManualAndTheLuceneExampleDependOnThisVersion() throws Exception {
         String version = Documents.read("pom.xml").split("</?version>", 3)[1];
 
-        assertThat(Documents.read(LUCENE_EXAMPLE + "/pom.xml"))
-                .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");
+        for (String file : List.of("docs/embedding.md", LUCENE_EXAMPLE + "/pom.xml")) {
+            assertThat(Documents.read(file))
+                    .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");
+        }
     }
 
     @Test

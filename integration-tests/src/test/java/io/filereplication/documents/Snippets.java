@@ -32,6 +32,7 @@ final class Snippets {
             import io.filereplication.manifest.*;
             import io.filereplication.plugin.*;
             import io.filereplication.wire.ClusterSecrets;
+            import java.io.IOException;
             import java.io.InputStream;
             import java.io.OutputStream;
             import java.nio.*;
@@ -39,7 +40,6 @@ final class Snippets {
             import java.nio.file.*;
             import java.time.Duration;
             import java.util.*;
-            import java.util.concurrent.Executor;
             import org.apache.ratis.RaftConfigKeys;
             import org.apache.ratis.client.*;
             import org.apache.ratis.conf.*;
@@ -47,16 +47,18 @@ final class Snippets {
             import org.apache.ratis.grpc.GrpcConfigKeys;
             import org.apache.ratis.netty.NettyConfigKeys;
             import org.apache.ratis.protocol.*;
-            import org.apache.ratis.rpc.CallId;
+            import org.apache.ratis.retry.RetryPolicies;
             import org.apache.ratis.server.*;
             import org.apache.ratis.server.storage.RaftStorage;
             import org.apache.ratis.statemachine.StateMachine;
             import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+            import org.apache.ratis.util.TimeDuration;
             """;
 
     /** Variables that a snippet may use. */
     private static final String GIVEN = """
             UUID GROUP;
+            RaftPeer n1, n2, n3, n4;
             RaftPeer peer2;
             RaftPeer peer3;
             Path source;
@@ -69,9 +71,9 @@ final class Snippets {
             FileReplicationNode node;
             FileReplication files;
             FileReplicationPlugin plugin;
-            RaftServer server;
+            FileReplicationServer server;
+            RaftServer raftServer;
             RaftStorage storage;
-            Executor executor;
             Manifest manifest;
             ByteString entry;
             long index;

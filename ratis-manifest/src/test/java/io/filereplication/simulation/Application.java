@@ -15,7 +15,7 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The application in one life of a node. Its callbacks call back, as docs/embedding.md allows: a callback of {@link FileEvents} may block and may
+ * The application in one life of a node. Its callbacks call back, as the API allows: a callback of {@link FileEvents} may block and may
  * call every method; a {@link ManifestListener} may call what returns at once.
  */
 final class Application implements FileEvents {
