@@ -626,6 +626,20 @@ class ObjectsTest extends WithEndpoint {
     }
 
     @Test
+    void aListingOfVersionsContinuesAtItsKeyMarker() throws Exception {
+        put("/sales/a", "");
+        put("/sales/b", "");
+
+        Call.Response first = send("GET", "/sales?versions=&max-keys=1");
+        Call.Response second = send("GET", "/sales?versions=&key-marker=" + first.first("NextKeyMarker"));
+
+        assertThat(first.all("Key")).containsExactly("a");
+        assertThat(second.all("Key")).containsExactly("b");
+        assertThat(second.all("VersionId")).containsExactly("null");
+        assertThat(second.all("NextKeyMarker")).isEmpty();
+    }
+
+    @Test
     void listingsInPagesMatchASortedListOfKeysWithMarkers() throws Exception {
         List<String> keys = new ArrayList<>(List.of(
                 "a-b",
