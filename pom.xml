@@ -689,6 +689,17 @@
       </properties>
     </profile>
     <profile>
+      <!-- For .ci/run: uses the classes and archives that "mvn verify" has just built and checked. The static checks still compile all sources. -->
+      <id>prebuilt</id>
+      <properties>
+        <maven.main.skip>true</maven.main.skip>
+        <testCompile.skip>true</testCompile.skip>
+        <enforcer.skip>true</enforcer.skip>
+        <assembly.skipAssembly>true</assembly.skipAssembly>
+        <japicmp.skip>true</japicmp.skip>
+      </properties>
+    </profile>
+    <profile>
       <!-- A test that is named with -Dtest runs, whatever its tags. -->
       <id>named-tests</id>
       <activation>
@@ -735,6 +746,7 @@
         <skipTests>true</skipTests>
         <testCompile.skip>true</testCompile.skip>
         <enforcer.skip>true</enforcer.skip>
+        <japicmp.skip>true</japicmp.skip>
       </properties>
       <build>
         <plugins>

@@ -45,7 +45,7 @@ class ReadmeTest {
         assertThat(blocks.get(1)).isEqualTo("mvn -B -ntp verify\n");
         assertThat(Documents.read(".ci/run").lines().map(String::strip))
                 .as("the commands in .ci/run")
-                .containsSequence(blocks.get(0).strip(), blocks.get(1).strip(), "mvn -B -ntp -Pslow verify");
+                .containsSequence(blocks.get(0).strip(), blocks.get(1).strip(), "mvn -B -ntp -Pslow,prebuilt verify");
     }
 
     @Test
