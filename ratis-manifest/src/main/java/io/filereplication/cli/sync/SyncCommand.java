@@ -30,9 +30,9 @@ import picocli.CommandLine.Parameters;
             "Links, empty directories, pipes and devices are reported and skipped. Skipped files are never"
                     + " deleted. Modes, owners and times are not copied. Hard links become separate files, and holes"
                     + " become zeros. A tree may have 50,000,000 names. Patterns may contain '**', '?' and '[a-z]'.",
-            "The change is not made if a source is unreadable, has an invalid name or changes while it is"
-                    + " read, or if another writer changes one of the paths (exit code 5). Two simultaneous syncs can"
-                    + " leave a mix of both sources; the later one then exits with 1.",
+            "The change is not made if a source is unreadable or has an invalid name, if its size, inode or"
+                    + " time changes while it is read, or if another writer changes one of the paths (exit code 5)."
+                    + " Two simultaneous syncs can leave a mix of both sources; the later one then exits with 1.",
             "--json prints the path and the action (new, changed, deleted or stays) of each difference, and"
                     + " then the totals."
         })
