@@ -1,5 +1,6 @@
 package io.filereplication.view;
 
+import java.util.Optional;
 import io.filereplication.FileEntry;
 import io.filereplication.FileReplication.View;
 import io.filereplication.Sha256;
@@ -88,15 +89,15 @@ public final class PendingView implements AutoCloseable {
         return now.view();
     }
 
-    /** Like {@link LocalFiles#link}, but deletes the view if it returns false. Switches run between the slices, so the files must be pinned. */
+    /** Like {@link LocalFiles#link}, but deletes the view and returns false if a file is lacking. Switches run between the slices, so the files must be pinned. */
     boolean link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
         for (int from = 0; from == 0 || from < entries.size(); from += SLICE_FILES) {
             List<FileEntry> slice = slice(entries, from);
-            boolean isLinked = checksLinks
+            Optional<FileEntry> lacking = checksLinks
                     ? files.link(slice, directory, created)
                     : files.linkUnchecked(slice, directory, created);
-            if (!isLinked) {
-                obstacle = "A file was damaged or deleted on this node, or was replaced and is not registered yet";
+            if (lacking.isPresent()) {
+                obstacle = "File " + lacking.get().path() + " was damaged or deleted on this node, or was replaced and is not registered yet";
                 if (!created.isEmpty()) {
                     Trees.deleteUnfinishedView(directory);
                 }

@@ -185,6 +185,7 @@ class IncrementalViewsTest {
                 FileChange change = node.files.change()) {
             place("db/old/a", "A");
             assertThat(pending.poll(view)).isNull();
+            assertThat(pending.obstacle()).contains("db/old/a", "is not registered yet");
             place("db/old/b", "longer");
             assertThat(pending.poll(view)).isNull();
             assertThat(node.log.manifest.list("db/").entries())

@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.disk.FileStamp;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -18,9 +19,14 @@ final class ForeignFiles {
 
     private record Content(FileStamp stamp, @Nullable Sha256 sha256) {}
 
+    private record Sighting(long inode, long nanos) {}
+
     private final Map<FilePath, Content> contents = bounded();
     /** Files whose fsync failed. They still read correctly, but the disk may not have their bytes. Only a new copy can be trusted. */
     private final Map<FilePath, FileStamp> failedSyncs = bounded();
+
+    /** The files that a repair has found in place of published ones, until their registration begins. */
+    private final Map<FilePath, Sighting> sightings = bounded();
 
     /** The number of open registrations in place of each path. The limit of concurrent puts bounds this map. */
     private final Map<FilePath, Integer> registrations = new HashMap<>();
@@ -60,7 +66,18 @@ final class ForeignFiles {
         return known != null && entry.sha256().equals(known.sha256()) ? known.stamp() : null;
     }
 
+    /** Returns the time since the first call for this inode. A file that keeps growing does not become new again. */
+    synchronized Duration knownFor(FilePath path, long inode, long nowNanos) {
+        Sighting first = sightings.get(path);
+        if (first == null || first.inode() != inode) {
+            first = new Sighting(inode, nowNanos);
+            sightings.put(path, first);
+        }
+        return Duration.ofNanos(nowNanos - first.nanos());
+    }
+
     synchronized void registrationBegun(FilePath path) {
+        sightings.remove(path); // a later version may reuse the inode
         registrations.merge(path, 1, Integer::sum);
     }
 

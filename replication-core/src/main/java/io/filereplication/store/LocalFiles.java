@@ -233,13 +233,13 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * Adds hard links to these files to a view, whether they are published or kept. The files use disk space until the view is deleted.
      * No switch runs meanwhile, so pass a long list in slices. {@link Disk#show} describes the other parameters and the failures.
      *
-     * @return false if a file is not on this node, or another program has replaced it. The caller must then delete the view, unless
-     *     {@code created} is empty
+     * @return the first file that is not on this node, or that another program has replaced. If there is one, the caller
+     *     must delete the view, unless {@code created} is empty
      */
-    boolean link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
+    Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
     /** Like {@link #link}, but may link bytes that another program has put at a path. The caller must hash each link. */
-    default boolean linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+    default Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
         return link(files, directory, created);
     }
 

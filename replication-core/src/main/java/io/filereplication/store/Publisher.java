@@ -1,5 +1,6 @@
 package io.filereplication.store;
 
+import java.time.Duration;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
@@ -37,6 +38,8 @@ import org.slf4j.LoggerFactory;
 /** Gives kept files their paths, and removes the files of other paths. Thread-safe. One {@link Switch} runs at a time. */
 final class Publisher {
     private static final Logger LOG = LoggerFactory.getLogger(Publisher.class);
+    /** A program that has renamed a new version over a published file gets this long to begin its registration. */
+    private static final Duration REGISTRATION_GRACE = Duration.ofSeconds(10);
 
     private final StoreParts parts;
     private final Wanted wanted;
@@ -310,7 +313,8 @@ final class Publisher {
             return Outcome.of(Result.POSTPONED);
         }
         // Read before the manifest, because a registration ends after its log entry is applied.
-        boolean undoesRegistration = undoesRegistration(entry);
+        boolean undoesRegistration;
+try { undoesRegistration = undoesRegistration(entry); } catch (StorageException e) { return Outcome.failed(e); }
         long applied = manifest.appliedIndex();
         FileEntry registered = manifest.get(entry.path());
         if (registered == null || !registered.hasContentOf(entry)) {
@@ -327,16 +331,25 @@ final class Publisher {
     }
 
     /**
-     * Returns true if publishing {@code entry} would repair a path whose new file is being registered in place. A local put of the old content
-     * is no repair, and its caller may be the one that has the registration open.
+     * Returns true if publishing {@code entry} would repair a path whose new file is being registered in place, or may be
+     * soon. A local put of the old content is no repair, and its caller may be the one that has the registration open.
      */
-    private boolean undoesRegistration(FileEntry entry) {
-        if (!foreign.isBeingRegistered(entry.path())) {
+    private boolean undoesRegistration(FileEntry entry) throws StorageException {
+        PublishedFile known = journal.get(entry.path());
+        if (known == null || !known.entry().version().equals(entry.version())) {
             return false;
         }
-        PublishedFile known = journal.get(entry.path());
         Kept copy = kept.get(Names.of(entry));
-        return known != null && known.entry().version().equals(entry.version()) && copy != null && !copy.hasOtherUser();
+        return copy != null && !copy.hasOtherUser() && (wasJustReplaced(known) || foreign.isBeingRegistered(entry.path()));
+    }
+
+    private boolean wasJustReplaced(PublishedFile known) throws StorageException {
+        Seen seen = disk.stat(known.path().value());
+        if (seen == null || !seen.isFile() || seen.stamp().inode() == known.stamp().inode()) {
+            return false;
+        }
+        long now = parts.host().scheduler().nanoTime();
+        return foreign.knownFor(known.path(), seen.stamp().inode(), now).compareTo(REGISTRATION_GRACE) < 0;
     }
 
     private boolean isHere(FileEntry entry) throws StorageException {

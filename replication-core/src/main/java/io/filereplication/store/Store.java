@@ -694,7 +694,7 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public boolean link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+    public Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
         Set<PublishedFile> overwritten = new HashSet<>();
         for (FileEntry file : files) {
             PublishedFile known = journal.get(file.path());
@@ -707,11 +707,11 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public boolean linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+    public Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
         return link(files, directory, created, Set.of(), linked -> true);
     }
 
-    private boolean link(
+    private Optional<FileEntry> link(
             List<FileEntry> files,
             Path directory,
             Set<String> created,
@@ -734,18 +734,18 @@ public final class Store implements LocalFiles {
                 } else {
                     Kept copy = kept.use(Names.of(file));
                     if (copy == null) {
-                        return false;
+                        return Optional.of(file);
                     }
                     used.add(copy);
                     if (kept.stat(copy.name()) == null) {
-                        return false;
+                        return Optional.of(file);
                     }
                     source = copy.place();
                 }
                 links.put(file.path().value(), source);
             }
             disk.show(links, directory, created);
-            return fromPaths.stream().allMatch(checkAfterLink);
+            return fromPaths.stream().filter(checkAfterLink.negate()).findFirst().map(PublishedFile::entry);
         } finally {
             used.forEach(kept::release);
             switching.unlock();

@@ -300,10 +300,10 @@ final class LocalDiskTest extends DiskContract {
             register(store, entry("sales/a", bytes("new"), 3), bytes("new"));
             long before = store.lastSwitch();
             assertThat(store.link(List.of(published, entry("sales/c", CONTENT, 4)), view, new HashSet<>()))
-                    .isFalse();
+                    .isPresent();
             assertThat(view).doesNotExist();
             assertThat(store.link(List.of(replaced, published), view, new HashSet<>()))
-                    .isTrue();
+                    .isEmpty();
             assertThat(store.lastSwitch()).isEqualTo(before);
 
             register(store, entry("sales/b", bytes("new"), 5), bytes("new"));

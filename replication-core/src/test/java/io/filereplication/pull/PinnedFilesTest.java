@@ -92,6 +92,20 @@ class PinnedFilesTest {
     }
 
     @Test
+    void aRepairGivesAProgramTimeToRegisterTheFileThatItHasRenamedToThePath() throws Exception {
+        FileEntry old = rewrite();
+        node.run();
+        node.files.write(PATH, content("placed"));
+
+        assertThat(node.puller.verifySoon(old)).isTrue(); // as after the request of a peer that is behind
+        node.advance(Duration.ofSeconds(9));
+        assertThat(node.files.read(PATH)).isEqualTo(content("placed"));
+
+        node.advance(Duration.ofMinutes(1));
+        node.assertHere(old);
+    }
+
+    @Test
     void aPathIsRepairedAfterItsRegistrationInPlaceWasAbandoned() throws Exception {
         FileEntry old = rewrite();
         placeBesideAViewOf(old).close();

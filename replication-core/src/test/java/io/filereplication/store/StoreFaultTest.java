@@ -10,6 +10,7 @@ import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.time.Duration;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
@@ -184,10 +185,11 @@ final class StoreFaultTest {
             fixture.manifest.register(entry);
             int[] left = {step};
             disk.failWhen(kind, name -> --left[0] == 0);
-            while (!attempt(files -> publish(files, entry, ONE).result() != Result.FAILED, store)) {
+            while (!attempt(files -> publish(files, entry, ONE).isAtPath(), store)) {
                 assertThat(disk.published().get(A))
                         .as("the path always has a file")
                         .isNotNull();
+                fixture.scheduler.skip(Duration.ofSeconds(10)); // a repair waits for a registration of the file
             }
             failed = left[0] <= 0;
             disk.failWhen(kind, name -> false);

@@ -264,7 +264,7 @@ final class TwinsTest {
         pull("A", "two");
 
         assertThat(store.link(List.of(removed), Path.of("view"), new HashSet<>()))
-                .isFalse();
+                .isPresent();
         store.remove(deregister("a"));
         assertThat(onDisk()).isEqualTo(Map.of("A", "two"));
     }
