@@ -1,6 +1,5 @@
 package io.filereplication.view;
 
-import java.util.Optional;
 import io.filereplication.FileEntry;
 import io.filereplication.FileReplication.View;
 import io.filereplication.Sha256;
@@ -15,6 +14,7 @@ import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -97,7 +97,8 @@ public final class PendingView implements AutoCloseable {
                     ? files.link(slice, directory, created)
                     : files.linkUnchecked(slice, directory, created);
             if (lacking.isPresent()) {
-                obstacle = "File " + lacking.get().path() + " was damaged or deleted on this node, or was replaced and is not registered yet";
+                obstacle = "File " + lacking.get().path()
+                        + " was damaged or deleted on this node, or was replaced and is not registered yet";
                 if (!created.isEmpty()) {
                     Trees.deleteUnfinishedView(directory);
                 }

@@ -110,6 +110,18 @@ final class CheckersBiteTest {
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
                     9),
+            new Bug(
+                    "(views) a view links a file that is not registered yet",
+                    BrokenViews::linksWhateverThePathHas,
+                    "a followed view is not the manifest"),
+            new Bug(
+                    "(views) a follower misses the deletes of a change",
+                    BrokenViews::missesDeletes,
+                    "a followed view is not the manifest"),
+            new Bug(
+                    "(views) a follower takes its first view for current",
+                    BrokenViews::staysAtItsFirstView,
+                    "acquireCurrent lacks"),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
             new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 27),
             new Bug(

@@ -128,6 +128,8 @@ enum Excuse {
 
     /** A file that nobody can supply any more stops the views. */
     VIEW_AWAITS_DAMAGED_FILE(Check.FOLLOWED_VIEW_IS_CURRENT),
+    /** A view consists of hard links, so it shows damage that has left the file's size and time unchanged. */
+    VIEW_SHOWS_SILENT_DAMAGE(Check.VIEW_HAS_REGISTERED_BYTES),
     ;
 
     private final Check check;

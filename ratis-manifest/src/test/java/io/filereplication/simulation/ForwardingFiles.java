@@ -172,12 +172,14 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public Optional<FileEntry> link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
+    public Optional<FileEntry> link(List<FileEntry> entries, Path directory, Set<String> created)
+            throws StorageException {
         return files.link(entries, directory, created);
     }
 
     @Override
-    public Optional<FileEntry> linkUnchecked(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
+    public Optional<FileEntry> linkUnchecked(List<FileEntry> entries, Path directory, Set<String> created)
+            throws StorageException {
         return files.linkUnchecked(entries, directory, created);
     }
 

@@ -297,6 +297,13 @@ final class Kernel {
         }
     }
 
+    /** Waits until {@code task} or its process has ended. */
+    void join(Task task) {
+        while (task.state != Task.State.ENDED && !task.process.hasEnded()) {
+            pause(100_000_000L);
+        }
+    }
+
     /** Lets everybody who waits for {@code signal} look again. */
     void signal(Signal signal) {
         for (Task task : List.copyOf(signal.waiting)) {

@@ -30,6 +30,7 @@ import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
 import io.filereplication.status.NodeHealth;
+import io.filereplication.status.RemovalNotice;
 import io.filereplication.status.TermReport;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import io.filereplication.store.LocalFiles;
@@ -99,6 +100,10 @@ final class Life {
     private final PartialHistory partialHistory;
     private final Application application;
     private final ClusterSecrets secrets;
+    private final RemovalNotice removalNotice;
+    /** The tasks whose linearizable reads do not wait; see {@link #pastBarrier}. */
+    private final Set<Task> pastBarrier = new HashSet<>();
+
     private int serving;
     /** The pools besides that of the puller, in the order of their creation. */
     private final List<VirtualScheduler> pools = new ArrayList<>();
@@ -150,6 +155,7 @@ final class Life {
         this.apply = new ApplyLoop(node, writerId);
         this.manifest = apply.manifest();
         this.raft = new RaftClient(this);
+        this.removalNotice = new RemovalNotice(scheduler, () -> world.faults().between(0, Long.MAX_VALUE - 1));
     }
 
     /** Small bounds and short pauses, so that every one of them is met. */
@@ -311,6 +317,7 @@ final class Life {
                 isSmall ? HOLD_TIMEOUT : FetchConfig.defaults().progressTimeout(),
                 relays,
                 NodeLog.of(node.id(), GROUP, scheduler));
+        quorum.requireSecondCopyWhile(removalNotice::isActive);
         client = pool(LocalNode.WORKERS);
         nodeHealth = new NodeHealth(() -> true, writer::stalledFor, scheduler);
         LocalNode local = new LocalNode(
@@ -328,9 +335,26 @@ final class Life {
                 wallClock());
         barrier = new ReadBarrier(raft::report, raft, manifest::appliedIndex, writer::awaitCurrent, pool(1));
         trash = new TrashRequests(local, credentials(), raft, pool(1), new Random(random.nextLong()));
-        calls = new Calls(this, new LocalFileReplication(local, barrier::await, trash, pool(LocalNode.BATCH_WORKERS)));
+        calls = new Calls(
+                this, new LocalFileReplication(local, this::awaitBarrier, trash, pool(LocalNode.BATCH_WORKERS)));
         var unused = writer.opened().thenComposeAsync(opened -> writer.awaitCurrent(), client::executeSoon);
         checkWrites(quorum);
+    }
+
+    private CompletableFuture<Void> awaitBarrier() {
+        return pastBarrier.contains(kernel.current()) ? CompletableFuture.completedFuture(null) : barrier.await();
+    }
+
+    /** Waits for the read barrier, and then makes a call that would have waited for it in real time. */
+    void pastBarrier(Calls.Call call) throws IOException, StorageException, InterruptedException {
+        calls.await(barrier.await());
+        Task task = kernel.current();
+        pastBarrier.add(task);
+        try {
+            call.make();
+        } finally {
+            pastBarrier.remove(task);
+        }
     }
 
     /** Lets the puts time out, as the monitor of a group does. */
@@ -393,6 +417,10 @@ final class Life {
 
     NodeHealth health() {
         return Objects.requireNonNull(nodeHealth, "The files are not open yet");
+    }
+
+    Writer writer() {
+        return Objects.requireNonNull(writer, "The files are not open yet");
     }
 
     RaftClient raft() {
@@ -490,6 +518,9 @@ final class Life {
         if (request.equals(TermReport.REQUEST)) {
             return TermReport.encode(raft.report());
         }
+        if (request.equals(RemovalNotice.REQUEST)) {
+            return removalNotice.renew();
+        }
         try {
             return trash.handle(StatusRequestProto.parseFrom(request));
         } catch (IOException e) {
@@ -533,6 +564,11 @@ final class Life {
             world.variant().pause(made);
             paused = true;
         }
+    }
+
+    void pauseFor(long nanos) {
+        pause();
+        kernel.at(nanos, () -> kernel.spawn(process, "resume", this::resume));
     }
 
     void resume() {

@@ -114,29 +114,39 @@ final class Reads {
         Path directory = newDirectory();
         FileReplication.View view = files.view(prefix, directory, TIMEOUT);
         require(view.logIndex() >= appliedBefore, "view", view);
-        requireView(node, prefix, view, directory);
-    }
-
-    /** The view and its directory have the manifest at the view's index. */
-    static void requireView(SimulatedNode node, String prefix, FileReplication.View view, Path directory) {
-        Map<FilePath, FileEntry> entries =
-                node.world().log().stateAt(view.logIndex()).entries();
-        List<FileEntry> wanted = wanted(node, entries, prefix);
-        if (!view.files().equals(wanted)
-                || view.excluded() != listed(entries, prefix).size() - wanted.size()
-                || !shows(node, directory, wanted)) {
-            node.world().checks().violated(node, "a view is not the manifest at its index: " + view);
+        if (world.counts().fails(Check.PLAIN_VIEW_IS_THE_MANIFEST, !isManifest(node, prefix, view, directory))) {
+            world.checks().violated(node, "a view is not the manifest at its index: " + view);
         }
     }
 
+    /** Makes a view with or without a log index. */
+    void anyView(String prefix) throws StorageException, InterruptedException {
+        if (faults.below(2) == 0) {
+            view(prefix);
+        } else {
+            viewWithoutIndex(prefix);
+        }
+    }
+
+    /** True if the view and its directory have the manifest at the view's index. */
+    static boolean isManifest(SimulatedNode node, String prefix, FileReplication.View view, Path directory) {
+        Map<FilePath, FileEntry> entries =
+                node.world().log().stateAt(view.logIndex()).entries();
+        List<FileEntry> wanted = wanted(node, entries, prefix);
+        return view.files().equals(wanted)
+                && view.excluded() == listed(entries, prefix).size() - wanted.size()
+                && shows(node, directory, wanted);
+    }
+
     private static boolean shows(SimulatedNode node, Path directory, List<FileEntry> wanted) {
+        World world = node.world();
         Map<String, byte[]> shown = node.viewAt(directory);
         return shown.size() == wanted.size()
                 && wanted.stream().allMatch(entry -> {
                     byte[] bytes = shown.get(entry.path().value());
-                    return Arrays.equals(bytes, node.world().book().contentOf(entry.sha256()))
-                            || node.hasRotted(bytes)
-                            || (bytes != null && node.wasDamaged(entry.path()));
+                    world.counts().applied(Check.VIEW_HAS_REGISTERED_BYTES);
+                    return Arrays.equals(bytes, world.book().contentOf(entry.sha256()))
+                            || world.counts().excuses(Excuse.VIEW_SHOWS_SILENT_DAMAGE, node.hasRotted(bytes));
                 });
     }
 
@@ -145,6 +155,7 @@ final class Reads {
         int count = files.view(prefix, directory);
         Set<String> names = node.viewAt(directory).keySet();
         boolean isManifest = wasManifest(entries -> shows(node, directory, wanted(node, entries, prefix)));
+        world.counts().applied(Check.PLAIN_VIEW_IS_THE_MANIFEST);
         require(isManifest && count == names.size(), "view", count + " files, " + names);
     }
 

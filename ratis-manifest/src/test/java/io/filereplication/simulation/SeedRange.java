@@ -122,9 +122,7 @@ final class SeedRange {
     private String report(Simulation.Outcome outcome) {
         return "seed " + outcome.seed() + ":\n  " + String.join("\n  ", outcome.violations())
                 + "\n  repeat it with: mvn -B -ntp -q -Psimulation -Dsimulation.first=" + outcome.seed()
-                + (variants.get().equals(Variant.MOVES) ? " -Dsimulation.moves=true" : "")
-                + (variants.get().equals(Variant.CALLERS) ? " -Dsimulation.callers=true" : "")
-                + (variants.get().equals(Variant.STALLS) ? " -Dsimulation.stalls=true" : "")
+                + SimulationMain.optionOf(variants.get())
                 + " -Dsimulation.seeds=1 -Dsimulation.told=true verify";
     }
 }

@@ -371,7 +371,10 @@ final class SimulatedNode {
         if (directory.isAbsolute()) {
             CopiedViews.write(directory, created, files);
         } else {
-            views.computeIfAbsent(directory, unused -> new HashMap<>()).putAll(files);
+            if (created.add("")) {
+                views.put(directory, new HashMap<>()); // an earlier attempt may have been deleted
+            }
+            viewAt(directory).putAll(files);
         }
     }
 

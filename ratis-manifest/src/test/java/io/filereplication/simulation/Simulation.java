@@ -66,6 +66,10 @@ final class Simulation {
                 Ending ending = new Ending(world, wanted, timeout);
                 if (chosen.hasStalls()) {
                     new Stalls(world, ending).run();
+                } else if (chosen instanceof Placements.Settings) {
+                    new Placements(world, ending).run();
+                } else if (chosen instanceof Removals.Settings) {
+                    new Removals(world, ending).run();
                 } else if (!chosen.hasCallers()) {
                     disturbance.run();
                     ending.run();

@@ -2,13 +2,14 @@ package io.filereplication.simulation;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * A range of seeds from the command line (the Maven profile {@code simulation}): {@code simulation.first},
  * {@code simulation.seeds}, {@code simulation.kernels}; {@code simulation.told} tells a seed step by step,
- * {@code simulation.hashes} prints the trace of each seed as a number, {@code simulation.moves} runs {@link Variant#MOVES},
- * {@code simulation.callers} runs {@link Variant#CALLERS}, and {@code simulation.stalls} runs {@link Variant#STALLS}. Each failing seed prints one line at once, and the range goes on.
+ * {@code simulation.hashes} prints the trace of each seed as a number, and {@link #WORKLOADS} has the other properties.
+ * Each failing seed prints one line at once, and the range goes on.
  */
 final class SimulationMain {
     /** So many seeds meet every kind of fault in every state of a pull. */
@@ -16,11 +17,20 @@ final class SimulationMain {
 
     private static final long PROGRESS_SEEDS = 100;
 
-    private static final Variant VARIANT = Boolean.getBoolean("simulation.moves")
-            ? Variant.MOVES
-            : Boolean.getBoolean("simulation.callers")
-                    ? Variant.CALLERS
-                    : Boolean.getBoolean("simulation.stalls") ? Variant.STALLS : Variant.NONE;
+    /** The workloads besides the default one, by the property that selects them. */
+    private static final Map<String, Variant> WORKLOADS = Map.of(
+            "simulation.moves", Variant.MOVES,
+            "simulation.callers", Variant.CALLERS,
+            "simulation.stalls", Variant.STALLS,
+            "simulation.placements", Placements.VARIANT,
+            "simulation.removals", Removals.VARIANT);
+
+    private static final Variant VARIANT = WORKLOADS.keySet().stream()
+            .sorted()
+            .filter(Boolean::getBoolean)
+            .findFirst()
+            .map(WORKLOADS::get)
+            .orElse(Variant.NONE);
 
     private SimulationMain() {}
 
@@ -41,14 +51,23 @@ final class SimulationMain {
         System.out.println(result.counts());
         result.reports().forEach(System.out::println);
         System.out.println(result.summary());
-        List<String> unseen =
-                seeds < ENOUGH_FOR_ALL_FAULTS || VARIANT.equals(Variant.CALLERS) || VARIANT.equals(Variant.STALLS)
-                        ? List.of()
-                        : result.table().unseen();
+        List<String> unseen = seeds < ENOUGH_FOR_ALL_FAULTS
+                        || !List.of(Variant.NONE, Variant.MOVES).contains(VARIANT)
+                ? List.of()
+                : result.table().unseen();
         if (!unseen.isEmpty()) {
             System.out.println("No seed has reached these kinds of faults and states of pulls: " + unseen);
         }
         System.exit(result.violatingSeeds() == 0 && unseen.isEmpty() ? 0 : 1);
+    }
+
+    /** Returns the option that selects {@code variant}, after a space. Empty for the default workload. */
+    static String optionOf(Variant variant) {
+        return WORKLOADS.entrySet().stream()
+                .filter(workload -> workload.getValue().equals(variant))
+                .map(workload -> " -D" + workload.getKey() + "=true")
+                .findAny()
+                .orElse("");
     }
 
     private static void printProgress(Simulation.Outcome outcome, long ended) {

@@ -14,6 +14,8 @@ final class SimulationTest {
 
     private static final long SEEDS_WITH_CALLERS = 25;
     private static final long SEEDS_WITH_STALLS = 6;
+    private static final long SEEDS_WITH_PLACEMENTS = 10;
+    private static final long SEEDS_WITH_REMOVALS = 6;
     /** Few, because large files are slow to simulate. */
     private static final long SEEDS_WITH_MOVES = 6;
 
@@ -64,7 +66,25 @@ final class SimulationTest {
 
     @Test
     @Tag("slow")
+    void viewsShowOnlyWholeChangesWhileFilesAreRegisteredInPlace() {
+        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_PLACEMENTS, () -> Placements.VARIANT).run(KERNELS);
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("slow")
+    void aRemovedVoterTakesNoOnlyCopyWithIt() {
+        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_REMOVALS, () -> Removals.VARIANT).run(KERNELS);
+
+        assertThat(result.reports()).as(result.summary()).isEmpty();
+    }
+
+    @Test
+    @Tag("slow")
     void theSameSeedGivesTheSameTrace() {
+        runTwice(1, Placements.VARIANT);
+        runTwice(1, Removals.VARIANT);
         LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.NONE));
         LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.CALLERS));
     }

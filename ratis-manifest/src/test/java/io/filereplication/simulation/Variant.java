@@ -1,11 +1,13 @@
 package io.filereplication.simulation;
 
 import io.filereplication.FileToHold;
+import io.filereplication.FollowedViews;
 import io.filereplication.HoldAnswer;
 import io.filereplication.ManifestListener;
 import io.filereplication.ManifestView;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
+import io.filereplication.StorageException;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.pull.Puller;
@@ -15,6 +17,7 @@ import io.filereplication.store.LocalFiles;
 import io.filereplication.store.StoreHost.Wanted;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.trash.TrashLimits;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -61,7 +64,7 @@ interface Variant {
         return this;
     }
 
-    /** True if {@link Callers} decide what happens, and not the {@link Disturbance}. */
+    /** True if bursts of calls decide what happens, as with {@link Callers}, and not the {@link Disturbance}. */
     default boolean hasCallers() {
         return false;
     }
@@ -73,6 +76,15 @@ interface Variant {
 
     default int nodes(int drawn) {
         return drawn;
+    }
+
+    /** See {@link World#copies}. */
+    default int copies(int drawn) {
+        return drawn;
+    }
+
+    default FollowedViews follow(Life life, String prefix, Path directory) throws StorageException {
+        return life.calls().api().follow(prefix, directory);
     }
 
     default PullerConfig.Builder config(PullerConfig.Builder config) {

@@ -53,7 +53,7 @@ final class World {
     World(Kernel kernel, long seed, int nodeCount, Variant variant, Wanted wanted) {
         this.kernel = kernel;
         this.variant = variant;
-        this.copies = (seed & 1) == 0 ? 0 : 1;
+        this.copies = variant.copies((seed & 1) == 0 ? 0 : 1);
         this.faults = new Faults(kernel, seed, variant);
         this.network = new Network(kernel, faults);
         this.book = new Book(seed);

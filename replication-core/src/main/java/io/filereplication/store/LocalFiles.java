@@ -239,7 +239,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
     /** Like {@link #link}, but may link bytes that another program has put at a path. The caller must hash each link. */
-    default Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+    default Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created)
+            throws StorageException {
         return link(files, directory, created);
     }
 

@@ -1,6 +1,5 @@
 package io.filereplication.store;
 
-import java.time.Duration;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
@@ -17,6 +16,7 @@ import io.filereplication.store.LocalFiles.Removal;
 import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.LocalFiles.Switched;
 import io.filereplication.store.StoreHost.Wanted;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -314,7 +314,11 @@ final class Publisher {
         }
         // Read before the manifest, because a registration ends after its log entry is applied.
         boolean undoesRegistration;
-try { undoesRegistration = undoesRegistration(entry); } catch (StorageException e) { return Outcome.failed(e); }
+        try {
+            undoesRegistration = undoesRegistration(entry);
+        } catch (StorageException e) {
+            return Outcome.failed(e);
+        }
         long applied = manifest.appliedIndex();
         FileEntry registered = manifest.get(entry.path());
         if (registered == null || !registered.hasContentOf(entry)) {
@@ -340,12 +344,16 @@ try { undoesRegistration = undoesRegistration(entry); } catch (StorageException 
             return false;
         }
         Kept copy = kept.get(Names.of(entry));
-        return copy != null && !copy.hasOtherUser() && (wasJustReplaced(known) || foreign.isBeingRegistered(entry.path()));
+        return copy != null
+                && !copy.hasOtherUser()
+                && (wasJustReplaced(known) || foreign.isBeingRegistered(entry.path()));
     }
 
     private boolean wasJustReplaced(PublishedFile known) throws StorageException {
         Seen seen = disk.stat(known.path().value());
-        if (seen == null || !seen.isFile() || seen.stamp().inode() == known.stamp().inode()) {
+        if (seen == null
+                || !seen.isFile()
+                || seen.stamp().inode() == known.stamp().inode()) {
             return false;
         }
         long now = parts.host().scheduler().nanoTime();

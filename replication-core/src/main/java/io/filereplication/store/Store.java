@@ -694,7 +694,8 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+    public Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created)
+            throws StorageException {
         Set<PublishedFile> overwritten = new HashSet<>();
         for (FileEntry file : files) {
             PublishedFile known = journal.get(file.path());
@@ -707,7 +708,8 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created) throws StorageException {
+    public Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created)
+            throws StorageException {
         return link(files, directory, created, Set.of(), linked -> true);
     }
 
@@ -745,7 +747,10 @@ public final class Store implements LocalFiles {
                 links.put(file.path().value(), source);
             }
             disk.show(links, directory, created);
-            return fromPaths.stream().filter(checkAfterLink.negate()).findFirst().map(PublishedFile::entry);
+            return fromPaths.stream()
+                    .filter(checkAfterLink.negate())
+                    .findFirst()
+                    .map(PublishedFile::entry);
         } finally {
             used.forEach(kept::release);
             switching.unlock();

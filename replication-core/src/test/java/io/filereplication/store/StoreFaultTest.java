@@ -10,7 +10,6 @@ import static io.filereplication.store.StoreFixture.served;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import java.time.Duration;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.PrefixDigests;
@@ -26,6 +25,7 @@ import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.LocalFiles.Whole;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
