@@ -360,7 +360,9 @@ final class Switch {
                 nowMillis, appliedIndex, given.stream().map(file -> file.file).toList(), List.copyOf(taken));
         losses.leaving(journal.leaving(record));
         journal.write(record);
-        boolean isIndivisible = together && given.size() + taken.size() > 1;
+        // If the old file is moved away first, leaving the new one out would empty the path.
+        boolean isIndivisible = (together && given.size() + taken.size() > 1)
+                || old.values().stream().anyMatch(file -> file.replaced && file.moveTo != null);
         if (isIndivisible) {
             revokeUnlessAllKept();
         }

@@ -127,6 +127,17 @@ final class LossDuringSwitchTest {
         assertThat(disk.bytes("b")).isEqualTo(OLD);
     }
 
+    @Test
+    void withoutHardLinksAPathKeepsItsOldFileIfTheNewOneIsDamaged() throws Exception {
+        disk.refuseLinks();
+        after(RECORD, this::findDamage);
+        store.publish(List.of(B));
+
+        assertThat(isIntact.get(1, TimeUnit.MINUTES)).isFalse();
+        assertNothingHasChanged();
+        assertChangeCompletes();
+    }
+
     private void after(String step, ThrowingCallable action) {
         awaitedStep = step;
         loss = action;
