@@ -418,7 +418,6 @@ public final class ReplicatedGroup {
 
     /** The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage root that has vanished. */
     public Optional<RaftHealth.Problem> raftProblem() {
-
         return ratis.problem().or(() -> health.diskProblem().filter(RaftHealth.Problem::needsRestart));
     }
 
