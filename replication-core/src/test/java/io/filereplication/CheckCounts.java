@@ -49,9 +49,14 @@ public final class CheckCounts<C extends Enum<C>, E extends Enum<E>> {
     /** Returns {@code holds}, and counts the excuse if it holds. Call it only for a result that would otherwise fail. */
     public boolean excuses(E excuse, boolean holds) {
         if (holds) {
-            excuses.merge(excuse, 1L, Long::sum);
+            used(excuse);
         }
         return holds;
+    }
+
+    /** Counts one result that {@code excuse} has accepted. */
+    public void used(E excuse) {
+        excuses.merge(excuse, 1L, Long::sum);
     }
 
     public void add(CheckCounts<C, E> other) {

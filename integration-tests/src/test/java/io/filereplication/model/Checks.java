@@ -2,6 +2,7 @@ package io.filereplication.model;
 
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
+import io.filereplication.CheckCounts;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -20,26 +21,38 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Predicate;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
 
 /** Compares the nodes with the model. */
-record Checks(Nodes nodes, Model model) {
+final class Checks {
     private static final long MAX_POLL_MILLIS = 200;
 
-    /** The nodes differ from the model. Shrinking keeps the subject, so that one fault does not turn into another. */
-    static final class Difference extends AssertionError {
-        final String subject;
+    private final Nodes nodes;
+    private final Model model;
+    /** Each attempt of {@link #eventually} has its own counts, so that only the successful one is counted. */
+    private CheckCounts<Check, Excuse> counts;
 
-        Difference(String subject, String message) {
-            super(subject + ": " + message);
-            this.subject = subject;
+    Checks(Nodes nodes, Model model) {
+        this.nodes = nodes;
+        this.model = model;
+        this.counts = nodes.counts;
+    }
+
+    /** The nodes differ from the model. Shrinking keeps the check, so that one fault does not turn into another. */
+    static final class Difference extends AssertionError {
+        final Check check;
+
+        Difference(Check check, String message) {
+            super(check + ": " + message);
+            this.check = check;
         }
     }
 
-    private interface Check {
+    private interface Attempt {
         void run() throws Exception;
     }
 
@@ -52,14 +65,14 @@ record Checks(Nodes nodes, Model model) {
         eventually(() -> {
             Map<String, Integer> intact = new HashMap<>();
             for (Node node : model.running()) {
-                require(nodes.group(node.number).fullyCaughtUp(), "readiness", node, false, true);
+                require(nodes.group(node.number).fullyCaughtUp(), Check.READINESS, node, false, true);
                 manifest(node);
                 disk(node, intact);
                 trash(node);
             }
             model.promised.forEach((path, copies) -> {
                 int found = intact.getOrDefault(path, 0);
-                require(found >= copies, "intact copies", path, found, copies);
+                require(found >= copies, Check.INTACT_COPIES, path, found, copies);
             });
         });
         model.promised.clear();
@@ -73,7 +86,7 @@ record Checks(Nodes nodes, Model model) {
                 found.put(entry.path().value(), file(entry));
             }
         }
-        requireEqual("manifest", node, found, model.files);
+        requireEqual(Check.MANIFEST, node, found, model.files);
     }
 
     /** Counts the intact copies that the node will keep. */
@@ -85,12 +98,15 @@ record Checks(Nodes nodes, Model model) {
             if (content.name().equals(found.get(path)) && node.wants(path)) {
                 intact.merge(path, 1, Integer::sum);
             }
-            if (found.containsKey(path) || node.wants(path) || copy.isSure()) {
-                boolean isDamaged = copy.mayBeDamaged && content.damaged().equals(found.get(path));
+            boolean isDropped = !found.containsKey(path) && !node.wants(path) && !copy.isSure();
+            if (!counts.excuses(Excuse.UNWANTED_COPY_IS_GONE, isDropped)) {
+                boolean isDamaged = counts.excuses(
+                        Excuse.UNNOTICED_DAMAGE,
+                        copy.mayBeDamaged && content.damaged().equals(found.get(path)));
                 expected.put(path, isDamaged ? content.damaged() : content.name());
             }
         });
-        requireEqual("disk", node, found, expected);
+        requireEqual(Check.DISK, node, found, expected);
     }
 
     private void trash(Node node) {
@@ -101,11 +117,12 @@ record Checks(Nodes nodes, Model model) {
                 node,
                 copies(files.deleted("")),
                 node.versions(path -> !model.files.containsKey(path)));
-        requireEqual("hidden versions", node, files.versions(FilePath.HIDDEN_PREFIX), List.of());
+        requireEqual(Check.TRASH_HAS_NO_HIDDEN_FILE, node, files.versions(FilePath.HIDDEN_PREFIX), List.of());
     }
 
     /** Also checks the order, because {@code restore} takes the newest version. The time of an optional version is unknown. */
-    private static void requireTrash(String subject, Node node, List<Copy> found, List<Copy> versions) {
+    private void requireTrash(String listing, Node node, List<Copy> found, List<Copy> versions) {
+        String where = node + " (" + listing + ")";
         List<Copy> expected = versions.stream()
                 .sorted(Comparator.comparing(copy -> copy.path))
                 .toList();
@@ -113,16 +130,54 @@ record Checks(Nodes nodes, Model model) {
         List<Copy> sure = new ArrayList<>();
         for (Copy listed : found) {
             Copy match = unmatched.stream()
-                    .filter(copy -> copy.is(listed.path, listed.file)
-                            && (!copy.hasKnownAttributes() || copy.file.equals(listed.file)))
+                    .filter(copy -> copy.is(listed.path, listed.file))
                     .findAny()
-                    .orElseThrow(() -> difference(subject, node, found, expected));
+                    .orElse(null);
+            require(match != null, Check.TRASH_HAS_NO_OTHER_VERSION, where, found, expected);
+            excuseOf(match, Check.TRASH_HAS_NO_OTHER_VERSION).ifPresent(counts::used);
+            require(
+                    match.file.equals(listed.file) || mayHaveOtherAttributes(match),
+                    Check.TRASH_HAS_LAST_ATTRIBUTES,
+                    where,
+                    found,
+                    expected);
             unmatched.remove(match);
             if (match.isSure()) {
                 sure.add(match);
             }
         }
-        require(sure.equals(expected.stream().filter(Copy::isSure).toList()), subject, node, found, expected);
+        for (Copy copy : expected) {
+            boolean isLost = excuseOf(copy, Check.TRASH_HAS_NO_OTHER_VERSION).isEmpty();
+            if (isLost) {
+                require(
+                        !unmatched.contains(copy) || mayBeMissing(copy),
+                        Check.TRASH_HAS_LOST_VERSION,
+                        where,
+                        found,
+                        expected);
+            }
+        }
+        require(
+                sure.equals(expected.stream().filter(Copy::isSure).toList()),
+                Check.TRASH_IS_IN_ORDER,
+                where,
+                found,
+                expected);
+    }
+
+    private boolean mayHaveOtherAttributes(Copy copy) {
+        return counts.excuses(Excuse.ATTRIBUTES_WERE_MISSED, copy.mayHaveOtherAttributes)
+                || counts.excuses(Excuse.OLDER_DUPLICATE_IS_LISTED, !copy.hasKnownAttributes());
+    }
+
+    private boolean mayBeMissing(Copy copy) {
+        Optional<Excuse> excuse = excuseOf(copy, Check.TRASH_HAS_LOST_VERSION);
+        excuse.ifPresent(counts::used);
+        return excuse.isPresent() || counts.excuses(Excuse.VERSION_WAS_DAMAGED, copy.mayBeDamaged);
+    }
+
+    private static Optional<Excuse> excuseOf(Copy copy, Check check) {
+        return copy.excuses.stream().filter(excuse -> excuse.check == check).findFirst();
     }
 
     private void backups() throws IOException {
@@ -139,7 +194,7 @@ record Checks(Nodes nodes, Model model) {
                     .forEach((path, file) -> contents.put(path, file.content().name()));
             expected.put(backup.number(), contents);
         }
-        requireEqual("backups", "the disk", found, expected);
+        requireEqual(Check.BACKUPS, "the disk", found, expected);
     }
 
     /** Ends rounds until {@code kept/} is empty, and {@code trash/} has no bytes that no user has lost. */
@@ -152,14 +207,14 @@ record Checks(Nodes nodes, Model model) {
             }
             for (Node node : model.running()) {
                 Path own = nodes.root(node.number).resolve(Nodes.OWN_DIRECTORY);
-                requireEqual("kept/", node, read(own.resolve("kept"), name -> true), Map.of());
+                requireEqual(Check.KEPT_FILES_ARE_COLLECTED, node, read(own.resolve("kept"), name -> true), Map.of());
                 Map<String, String> found = read(own.resolve("trash"), name -> !name.endsWith("/list"));
                 List<String> surplus = new ArrayList<>();
                 found.values().forEach(content -> surplus.add(content.replace("damaged ", "")));
                 node.trash.forEach(copy -> Collections.nCopies(
                                 1 + copy.duplicates, copy.file.content().name())
                         .forEach(surplus::remove));
-                require(surplus.isEmpty(), "trash/", node, found, node.trash);
+                require(surplus.isEmpty(), Check.TRASH_HAS_NO_SURPLUS_BYTES, node, found, node.trash);
             }
         });
     }
@@ -187,7 +242,7 @@ record Checks(Nodes nodes, Model model) {
                         .filter(key -> !key.endsWith("/"))
                         .map(key -> "shop/" + key)
                         .toList();
-        requireEqual("S3's listing", node, listed, model.paths("shop/"));
+        requireEqual(Check.S3_LISTING, node, listed, model.paths("shop/"));
         for (String path : listed) {
             if (node.hasIntact(path) && node.wants(path)) {
                 S3Connection.Reply reply = nodes.s3(node.number, "GET", path, Map.of(), new byte[0]);
@@ -195,7 +250,7 @@ record Checks(Nodes nodes, Model model) {
                 String note = reply.head().headers().getOrDefault("x-amz-meta-note", "");
                 File file = model.file(path);
                 requireEqual(
-                        "S3's object",
+                        Check.S3_OBJECT,
                         node,
                         List.of(path, content, note),
                         List.of(path, file.content().name(), file.note()));
@@ -238,34 +293,34 @@ record Checks(Nodes nodes, Model model) {
         return new File(Content.ofSize(sizeBytes), attributes.getOrDefault("tier", ""), note);
     }
 
-    private void eventually(Check check) throws Exception {
+    private void eventually(Attempt attempt) throws Exception {
         Deadline deadline = new Deadline(System::nanoTime, nodes.timeout);
         for (long pause = 5; ; pause = Math.min(2 * pause, MAX_POLL_MILLIS)) {
             // Read first, so that a pause of the whole process does not end the wait.
             boolean isLast = deadline.isOver();
             try {
-                check.run();
+                counts = Excuse.newCounts();
+                attempt.run();
+                nodes.counts.add(counts);
                 return;
             } catch (Difference e) {
                 if (isLast) {
                     throw e;
                 }
+            } finally {
+                counts = nodes.counts;
             }
             Thread.sleep(pause);
         }
     }
 
-    private static void requireEqual(String subject, Object where, Object found, Object expected) {
-        require(found.equals(expected), subject, where, found, expected);
+    private void requireEqual(Check check, Object where, Object found, Object expected) {
+        require(found.equals(expected), check, where, found, expected);
     }
 
-    private static void require(boolean holds, String subject, Object where, Object found, Object expected) {
-        if (!holds) {
-            throw difference(subject, where, found, expected);
+    private void require(boolean holds, Check check, Object where, Object found, Object expected) {
+        if (counts.fails(check, !holds)) {
+            throw new Difference(check, where + " has " + found + ", but the model has " + expected);
         }
-    }
-
-    private static Difference difference(String subject, Object where, Object found, Object expected) {
-        return new Difference(subject, where + " has " + found + ", but the model has " + expected);
     }
 }

@@ -2,6 +2,7 @@ package io.filereplication.model;
 
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -16,7 +17,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The state that the manual promises after a sequence of steps: the registered files, each node's copies and trash, and the backups.
  *
- * <p>The model shares no code with the product, and never learns from the nodes. Where the manual allows two results, a flag says so.
+ * <p>The model shares no code with the product, and never learns from the nodes. Where the manual allows two results, an {@link Excuse} says why.
  */
 final class Model {
     static final int MAJORITY = 2;
@@ -46,8 +47,8 @@ final class Model {
         boolean mayBeDamaged;
         /** A repeated put has left a second copy in {@code kept/}, which may be damaged. That one enters the trash in place of this copy. */
         boolean mayHaveDamagedTwin;
-        /** The copy need not be in the trash, now or after it has lost its path. */
-        boolean isOptional;
+        /** The reasons for which the copy may or may not be in the trash, now or after it has lost its path. */
+        final Set<Excuse> excuses = EnumSet.noneOf(Excuse.class);
         /** The path had this content with other attributes, while the node was stopped or did not want it. */
         boolean mayHaveOtherAttributes;
         /** How often the path has lost this content before. The trash may have each, and lists the newest. */
@@ -61,8 +62,14 @@ final class Model {
             this.file = file;
         }
 
+        void allowIf(boolean holds, Excuse excuse) {
+            if (holds) {
+                excuses.add(excuse);
+            }
+        }
+
         boolean isSure() {
-            return !mayBeDamaged && !isOptional;
+            return !mayBeDamaged && excuses.isEmpty();
         }
 
         boolean hasKnownAttributes() {
@@ -96,13 +103,19 @@ final class Model {
         SKIPPED
     }
 
-    /** @param effect changes the model, if the step was done */
-    record Expectation(Outcome outcome, Runnable effect) {
-        static final Expectation SKIPPED = new Expectation(Outcome.SKIPPED, () -> {});
-        static final Expectation REJECTED = new Expectation(Outcome.REJECTED, () -> {});
+    /**
+     * The prediction for one step.
+     *
+     * @param effect changes the model, if the step was done
+     * @param excuse the reason for {@link Outcome#EITHER}, and otherwise null
+     */
+    record Expectation(
+            Outcome outcome, Runnable effect, @Nullable Excuse excuse) {
+        static final Expectation SKIPPED = new Expectation(Outcome.SKIPPED, () -> {}, null);
+        static final Expectation REJECTED = new Expectation(Outcome.REJECTED, () -> {}, null);
 
         static Expectation done(Runnable effect) {
-            return new Expectation(Outcome.DONE, effect);
+            return new Expectation(Outcome.DONE, effect, null);
         }
     }
 
@@ -170,7 +183,7 @@ final class Model {
 
         boolean hasIntact(String path) {
             Copy copy = published.get(path);
-            return copy != null && !copy.mayBeDamaged && (!copy.isOptional || wants(path));
+            return copy != null && !copy.mayBeDamaged && (copy.excuses.isEmpty() || wants(path));
         }
 
         /** The trash as users see it: without the present content of a path. */
@@ -212,7 +225,9 @@ final class Model {
                     // A moved file is not hashed.
                     copy.mayBeDamaged = damaged.contains(file.content());
                     published.put(path, copy);
-                    trash.stream().filter(old -> old.is(path, file)).forEach(old -> old.isOptional = true);
+                    trash.stream()
+                            .filter(old -> old.is(path, file))
+                            .forEach(old -> old.excuses.add(Excuse.VERSION_WAS_REGISTERED_AGAIN));
                 }
             });
         }
@@ -225,12 +240,13 @@ final class Model {
                     .orElse(null);
             if (passing == null) {
                 passing = new Copy(path, file(path));
+                passing.excuses.add(Excuse.VERSION_HAS_PASSED);
             } else {
                 passing.duplicates++;
+                passing.excuses.add(Excuse.VERSION_WAS_REGISTERED_AGAIN);
                 trash.remove(passing); // it may be the newest version now
             }
             trash.add(passing);
-            passing.isOptional = true;
             passing.predecessor = published.get(path);
         }
 
@@ -281,6 +297,7 @@ final class Model {
         private final Set<Content> mayMove = new HashSet<>();
 
         private Outcome outcome = Outcome.DONE;
+        private @Nullable Excuse excuse;
         private int copies = MAJORITY;
 
         private Change(Node through) {
@@ -290,6 +307,14 @@ final class Model {
         Change atLeast(Outcome other) {
             outcome = other.compareTo(outcome) > 0 ? other : outcome;
             return this;
+        }
+
+        Change eitherIf(boolean holds, Excuse reason) {
+            if (!holds) {
+                return this;
+            }
+            excuse = reason;
+            return atLeast(Outcome.EITHER);
         }
 
         /** A restore that gives a moved file its former path, and deletes the new one, is a move back. */
@@ -355,7 +380,7 @@ final class Model {
             boolean isSafe = running().stream()
                     .anyMatch(
                             node -> node.hasIntact(from) && (node == through || filter(node.number, to, file.tier())));
-            return atLeast(!isSafe ? Outcome.SKIPPED : through.hasIntact(from) ? Outcome.DONE : Outcome.EITHER);
+            return isSafe ? eitherIf(!through.hasIntact(from), Excuse.NODE_STILL_HAD_SOURCE) : atLeast(Outcome.SKIPPED);
         }
 
         Change move(String from, String to) {
@@ -371,7 +396,7 @@ final class Model {
                 atLeast(Outcome.REJECTED);
             }
             puts.forEach(this::countHolders);
-            return new Expectation(outcome, this::apply);
+            return new Expectation(outcome, this::apply, outcome == Outcome.EITHER ? excuse : null);
         }
 
         /** The first node that puts a content at a path is its origin, and keeps it whatever its filter says. */
@@ -386,8 +411,10 @@ final class Model {
                     .count();
             if (keepers < copies && running().size() < nodes.size()) {
                 atLeast(Outcome.SKIPPED);
+            } else if (unchanged.contains(path)) {
+                eitherIf(keepers < copies, Excuse.UNCHANGED_FILE_NEEDS_NO_COPIES);
             } else if (keepers < copies) {
-                atLeast(unchanged.contains(path) ? Outcome.EITHER : Outcome.REJECTED);
+                atLeast(Outcome.REJECTED);
             }
         }
 
@@ -432,13 +459,17 @@ final class Model {
         private void allowFor(Node node, Copy copy, Set<Content> reduced) {
             String target = moves.get(copy.path);
             if (target != null) {
-                copy.isOptional |= !node.isRunning || !node.wants(target) || reduced.contains(copy.file.content());
+                copy.allowIf(
+                        !node.isRunning || !node.wants(target) || reduced.contains(copy.file.content()),
+                        Excuse.MOVE_WAS_NOT_RECOGNIZED);
             } else if (!copy.is(copy.path, files.get(copy.path))) {
-                copy.isOptional |= mayMove.contains(copy.file.content())
-                        && puts.values().stream().anyMatch(file -> file.content() == copy.file.content());
+                copy.allowIf(
+                        mayMove.contains(copy.file.content())
+                                && puts.values().stream().anyMatch(file -> file.content() == copy.file.content()),
+                        Excuse.DELETE_MAY_BE_MOVE);
             } else if (!node.isRunning) {
                 allowOtherAttributes(copy);
-                copy.isOptional |= !node.wants(copy.path);
+                copy.allowIf(!node.wants(copy.path), Excuse.EXCLUDED_WHILE_STOPPED);
             }
         }
 

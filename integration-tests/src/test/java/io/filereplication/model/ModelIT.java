@@ -1,6 +1,7 @@
 package io.filereplication.model;
 
 import io.filereplication.ChangeRefusedException;
+import io.filereplication.CheckCounts;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
@@ -17,6 +18,7 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
@@ -40,8 +42,15 @@ class ModelIT {
     @TempDir
     Path directory;
 
+    private final CheckCounts<Check, Excuse> counts = Excuse.newCounts();
+
     /** @param steps the numbers of the steps that ran, up to the one that failed */
     private record Failure(List<Integer> steps, String subject, Throwable cause) {}
+
+    @AfterEach
+    void printCounts() {
+        System.out.println(counts);
+    }
 
     /** This seed has 17 kinds of steps, none with two allowed outcomes, and stops a node only once. */
     @Test
@@ -127,12 +136,13 @@ class ModelIT {
                         return new Failure(
                                 ran,
                                 e instanceof Difference known
-                                        ? known.subject
+                                        ? known.check.name()
                                         : e.getClass().getName(),
                                 e);
                     }
                 }
             }
+            counts.add(nodes.counts);
             return null;
         } finally {
             nodes.close();
@@ -140,10 +150,14 @@ class ModelIT {
     }
 
     private static void run(Step step, Expectation expected, Nodes nodes, Model model) throws Exception {
+        Excuse excuse = expected.excuse();
+        boolean isInvalid = expected.outcome() == Outcome.REJECTED
+                || (excuse != null && excuse.check == Check.INVALID_STEP_IS_REJECTED);
+        nodes.counts.applied(isInvalid ? Check.INVALID_STEP_IS_REJECTED : Check.VALID_STEP_IS_DONE);
         try {
             step.run(nodes, model);
-            if (expected.outcome() == Outcome.REJECTED) {
-                throw new Difference("outcome", "the step was done, but the model rejects it");
+            if (isInvalid && !nodes.counts.excuses(excuse, excuse != null)) {
+                throw new Difference(Check.INVALID_STEP_IS_REJECTED, "the step was done, but the model rejects it");
             }
             expected.effect().run();
         } catch (Nodes.Rejected
@@ -151,10 +165,11 @@ class ModelIT {
                 | TooFewCopiesException
                 | FileNotLocalException
                 | StorageException e) {
-            // The model does not know where the folders of S3 are, but they too must not be copied into their source.
             boolean isForFolder = e instanceof Nodes.Rejected
                     && String.valueOf(e.getMessage()).matches("(?s).*/folder/ would become .* is in the source .*");
-            if (expected.outcome() == Outcome.DONE && !isForFolder) {
+            if (!isInvalid
+                    && !nodes.counts.excuses(excuse, excuse != null)
+                    && !nodes.counts.excuses(Excuse.FOLDER_INSIDE_SOURCE, isForFolder)) {
                 throw e;
             }
         }

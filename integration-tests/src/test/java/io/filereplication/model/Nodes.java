@@ -3,6 +3,7 @@ package io.filereplication.model;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.filereplication.Attributes;
+import io.filereplication.CheckCounts;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
@@ -48,6 +49,8 @@ final class Nodes {
     final List<Path> backups = new ArrayList<>();
     /** The time that the nodes get to reach the state of the model. */
     final Duration timeout;
+    /** The checks that these nodes have passed. */
+    final CheckCounts<Check, Excuse> counts = Excuse.newCounts();
 
     private final Path directory;
     private final TestCluster cluster;

@@ -9,7 +9,6 @@ import io.filereplication.model.Model.Change;
 import io.filereplication.model.Model.Expectation;
 import io.filereplication.model.Model.File;
 import io.filereplication.model.Model.Node;
-import io.filereplication.model.Model.Outcome;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -222,7 +221,7 @@ sealed interface Step {
                 if (!version.hasKnownAttributes() || (door == Door.COMMAND && !version.isSure())) {
                     return Expectation.SKIPPED;
                 }
-                change.put(version.path, version.file).atLeast(version.isSure() ? Outcome.DONE : Outcome.EITHER);
+                change.put(version.path, version.file).eitherIf(!version.isSure(), Excuse.RESTORE_OF_UNCERTAIN_VERSION);
             }
             return chosen(model).isEmpty() ? Expectation.REJECTED : change.expect();
         }
