@@ -40,12 +40,22 @@ final class BrokenPromises {
 
     private static class WithStalls implements Variant {
         @Override
+        public int copies(int drawn) {
+            return 0;
+        }
+
+        @Override
         public boolean hasStalls() {
             return true;
         }
     }
 
     private static class WithRot extends WithCallers {
+        @Override
+        public int copies(int drawn) {
+            return 0;
+        }
+
         @Override
         public boolean rotsOften() {
             return true;
@@ -103,10 +113,11 @@ final class BrokenPromises {
             public List<HoldAnswer> hold(
                     SimulatedNode node, List<FileToHold> files, Supplier<List<HoldAnswer>> response) {
                 Life life = node.life();
-                boolean hasAll = files.stream()
-                        .allMatch(file -> earlierBytes(node, "kept", file.path(), file.sha256())
-                                .isPresent());
-                if (life == null || !hasAll) {
+                // The missing hash makes no difference for intact bytes.
+                boolean hasRotten = files.stream()
+                        .flatMap(file -> earlierBytes(node, file.path(), file.sha256()).stream())
+                        .anyMatch(node::hasRotted);
+                if (life == null || !hasRotten) {
                     return response.get();
                 }
                 long round = life.manifest().round();
@@ -130,8 +141,7 @@ final class BrokenPromises {
 
                     @Override
                     public PartialFile receive(FileEntry entry) throws StorageException {
-                        Optional<byte[]> earlier = earlierBytes(node, "kept", entry.path(), entry.sha256())
-                                .or(() -> earlierBytes(node, "trash", entry.path(), entry.sha256()));
+                        Optional<byte[]> earlier = earlierBytes(node, entry.path(), entry.sha256());
                         PartialFile file = super.receive(entry);
                         return earlier.map(bytes -> filledFrom(bytes, file)).orElse(file);
                     }
@@ -152,13 +162,14 @@ final class BrokenPromises {
         };
     }
 
-    /** The bytes that this directory of the store has under the name of a content. */
-    private static Optional<byte[]> earlierBytes(SimulatedNode node, String directory, FilePath path, Sha256 sha256) {
+    /** The bytes that {@code kept/} or the trash has under the name of a content. */
+    private static Optional<byte[]> earlierBytes(SimulatedNode node, FilePath path, Sha256 sha256) {
         String wanted = MemoryDisk.nameOf(path, sha256);
-        return node.disk().ownNames(directory).stream()
+        return Stream.of("kept", "trash")
+                .flatMap(directory -> node.disk().ownNames(directory).stream().map(name -> directory + "/" + name))
                 .filter(name -> name.endsWith(wanted))
                 .findFirst()
-                .map(name -> node.disk().bytes(FilePath.RESERVED_SEGMENT + "/" + directory + "/" + name));
+                .map(name -> node.disk().bytes(FilePath.RESERVED_SEGMENT + "/" + name));
     }
 
     /** A disk that takes no writes passes its probe. */

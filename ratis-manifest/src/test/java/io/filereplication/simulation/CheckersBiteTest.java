@@ -59,7 +59,7 @@ final class CheckersBiteTest {
             new Bug(
                     "(hash) a holder promises the bytes of an earlier put",
                     BrokenPromises::promisesEarlierBytes,
-                    "too few members have it intact"),
+                    "too few members have it"),
             new Bug(
                     "(hash) a member publishes the bytes of an earlier put",
                     BrokenPromises::publishesEarlierBytes,

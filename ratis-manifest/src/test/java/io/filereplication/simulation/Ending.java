@@ -70,6 +70,7 @@ final class Ending {
         String unpublished = await(world.checks()::unpublished);
         if (unpublished == null) {
             inspect(false);
+            world.nodes().forEach(SimulatedNode::forgetFullDisk);
         } else {
             world.checks().violated(world.nodes().get(0), "the faults have ended, but " + unpublished);
         }

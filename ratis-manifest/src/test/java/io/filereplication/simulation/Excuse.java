@@ -47,8 +47,6 @@ enum Excuse {
     NO_OLD_FILES_TO_SHOW(Check.CHANGE_APPEARS_AT_ONCE),
     /** A read does not hash the file. */
     READ_OF_ROTTEN_FILE(Check.READER_GETS_REGISTERED_BYTES),
-    /** The application has replaced the file. */
-    READ_OF_OVERWRITTEN_PATH(Check.READER_GETS_REGISTERED_BYTES),
 
     // Copies, and the rule that the hash of an earlier put never counts.
 

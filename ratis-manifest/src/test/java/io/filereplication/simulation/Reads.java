@@ -278,8 +278,7 @@ final class Reads {
                 world.kernel().note("read", bytes.position());
             }
             if (world.counts().fails(Check.READER_GETS_REGISTERED_BYTES, !Arrays.equals(bytes.array(), content))
-                    && !world.counts().excuses(Excuse.READ_OF_ROTTEN_FILE, node.hasRotted(bytes.array()))
-                    && !world.counts().excuses(Excuse.READ_OF_OVERWRITTEN_PATH, node.wasDamaged(path))) {
+                    && !world.counts().excuses(Excuse.READ_OF_ROTTEN_FILE, node.hasRotted(bytes.array()))) {
                 world.checks().violated(node, "a reader of " + path + " got other bytes");
             }
         }

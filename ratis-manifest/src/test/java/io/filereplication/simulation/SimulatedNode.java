@@ -644,7 +644,12 @@ final class SimulatedNode {
         }
     }
 
-    /** True if this process has met a full disk. Then replaced files may disappear before the new ones appear. */
+    /** The cluster is at rest, so an earlier lack of space excuses nothing any more. */
+    void forgetFullDisk() {
+        wasFull = false;
+    }
+
+    /** True if this process has met a full disk since the last rest. Then replaced files may disappear before the new ones appear. */
     boolean wasFull() {
         return wasFull;
     }
@@ -739,10 +744,10 @@ final class SimulatedNode {
                 || world.book().isContent(disk.bytes(path.value()), sha256);
     }
 
-    /** True if this content of the path is on the disk, or was until the disturbance changed it. */
+    /** True if this content of the path is on the disk, or was until the disturbance changed it at a path. */
     boolean hasBytes(FilePath path, Sha256 sha256) {
         byte[] kept = disk.bytes(FilePath.RESERVED_SEGMENT + "/kept/" + MemoryDisk.nameOf(path, sha256));
-        return hasIntact(path, sha256) || injured.contains(path) || hasRotted(kept);
+        return hasIntact(path, sha256) || injured.contains(path) || (hasRotted(kept) && !hasRottedWithoutPath(kept));
     }
 
     // The network.
