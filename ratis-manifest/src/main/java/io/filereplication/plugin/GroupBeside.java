@@ -252,6 +252,10 @@ final class GroupBeside {
     /** Call this once, when the plugin was started with its server. Never blocks. */
     void start() {
         context.log().info(LOG, "has the files beside {}", ofApplication);
+        if (!wasServed.getAsBoolean()) {
+            // Without this problem, the missing group would be reported as removed until the first poll has ended.
+            problem = Optional.of(Code.AWAITING_GROUP.problem("The files beside " + ofApplication + " are starting"));
+        }
         long startNanos = time.nanoTime();
         time.executeSoon(() -> poll(startNanos, ""));
     }

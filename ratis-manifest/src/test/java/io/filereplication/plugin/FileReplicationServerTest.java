@@ -9,6 +9,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.Problem;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.wire.ClusterSecrets;
@@ -108,6 +109,16 @@ class FileReplicationServerTest {
 
     private static void manage(FileReplicationServer server, GroupManagementRequest request) throws IOException {
         assertThat(server.server().groupManagement(request).isSuccess()).isTrue();
+    }
+
+    @Test
+    void reportsTheWaitForTheBootstrapAsSoonAsItHasStarted() throws Exception {
+        RaftPeer absent = EmbeddedMember.of("n2", directory).peer();
+
+        FileReplicationServer server = start(member.builder(RaftGroup.valueOf(id, member.peer(), absent)));
+
+        assertThat(server.group(id).raftProblem().orElseThrow().details().code())
+                .isEqualTo(Problem.Code.AWAITING_GROUP);
     }
 
     @Test
