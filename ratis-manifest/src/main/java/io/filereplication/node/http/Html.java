@@ -24,6 +24,7 @@ record Html(String markup) {
             .problems{list-style:none;margin:0;padding:0}.problems li{border:2px solid var(--bad);border-left-width:.75rem;background:var(--badback);padding:.5rem .75rem;margin:.5rem 0}
             table{border-collapse:collapse;width:100%}th,td{text-align:left;vertical-align:top;padding:.4rem .75rem .4rem 0;border-bottom:1px solid var(--line)}
             td>small{display:block}tr.bad td{background:var(--badback)}tr.bad td:first-child{border-left:.75rem solid var(--bad);padding-left:.5rem}
+            .members{overflow-wrap:break-word}.members b,.members small{overflow-wrap:anywhere}.members th:first-child{width:18%}
             pre{overflow:auto;border:1px solid var(--line);padding:.5rem}
             @media(max-width:50rem){.members thead{display:none}.members tr{display:block;border:1px solid var(--line);margin:.75rem 0;padding:.25rem .5rem}
             .members td{display:flex;gap:.5rem;border:0;padding:.15rem 0}.members td.none{display:none}.members td::before{content:attr(data-label);flex:0 0 7rem;color:var(--soft)}.members tr.bad td:first-child{border:0;padding-left:0}

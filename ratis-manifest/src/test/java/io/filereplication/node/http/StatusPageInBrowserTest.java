@@ -97,6 +97,7 @@ class StatusPageInBrowserTest {
     @CsvSource({
         "wide, 1280, 900, false",
         "dark, 1280, 900, true",
+        "narrow, 1000, 900, false",
         "phone, 360, 740, false",
         "dark phone, 360, 740, true"
     })
