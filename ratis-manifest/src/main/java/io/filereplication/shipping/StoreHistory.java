@@ -39,7 +39,10 @@ final class StoreHistory {
                 parts.store().changeHistory(history);
                 changes.incrementAndGet();
             } catch (StorageException e) {
-                parts.log().failure(LOG, "cannot delete the snapshots of another history: {}", e.getMessage());
+                // Closing interrupts this task, and the next start repeats it.
+                if (e.kind() != StorageException.Kind.INTERRUPTED) {
+                    parts.log().failure(LOG, "cannot delete the snapshots of another history: {}", e.getMessage());
+                }
             } finally {
                 isChanging.set(false);
             }

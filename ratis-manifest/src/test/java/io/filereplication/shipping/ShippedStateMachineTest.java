@@ -19,9 +19,12 @@ import io.filereplication.snapshot.SnapshotDownload;
 import io.filereplication.snapshot.SnapshotStore;
 import io.filereplication.snapshot.SnapshotStore.OwnFile;
 import io.filereplication.time.ManualScheduler;
+import java.io.ByteArrayOutputStream;
 import java.io.File;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.lang.reflect.Proxy;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -455,6 +458,27 @@ class ShippedStateMachineTest {
         assertThat(ask(15)).isInstanceOf(GateDecision.Wait.class);
         assertThat(offered()).isEmpty();
         assertThat(root.resolve("raft/.filereplication/downloaded")).doesNotExist();
+    }
+
+    /** Closing a node interrupts its tasks. */
+    @Test
+    void anInterruptedChangeOfTheHistoryIsNotLoggedAndIsRepeated() {
+        ownHistory = "new";
+        ByteArrayOutputStream logged = new ByteArrayOutputStream();
+        PrintStream usual = System.err;
+        System.setErr(new PrintStream(logged, true, StandardCharsets.UTF_8));
+        try {
+            Thread.currentThread().interrupt();
+            scheduler.advance(Duration.ofSeconds(2));
+        } finally {
+            boolean unused = Thread.interrupted();
+            System.setErr(usual);
+        }
+
+        assertThat(store.history()).isNotEqualTo("new");
+        assertThat(logged.toString(StandardCharsets.UTF_8)).doesNotContain("cannot delete the snapshots");
+        scheduler.advance(Duration.ofSeconds(2));
+        assertThat(store.history()).isEqualTo("new");
     }
 
     /** A recovered member has a new history, and its store still has snapshots with the same terms and indexes. */
