@@ -834,6 +834,12 @@ public final class Store implements LocalFiles {
             // Otherwise the next start would take the equal bytes of a failed put for a file that an old record has
             // lost. Even an empty trash needs this, because the file may have left earlier.
             journal.forgetRemoved(parts.now(), manifest.appliedIndex());
+        } catch (StorageException e) {
+            if (emptied.remainingFiles() == 0) {
+                throw e;
+            }
+            // The result is incomplete anyway, and the remaining files tell the caller more.
+            parts.log().failure(LOG, "cannot write a new journal after emptying the trash; will retry", e);
         } finally {
             switching.unlock();
         }
