@@ -839,7 +839,7 @@ public final class Store implements LocalFiles {
                 throw e;
             }
             // The result is incomplete anyway, and the remaining files tell the caller more.
-            parts.log().failure(LOG, "cannot write a new journal after emptying the trash; will retry", e);
+            log.failure(LOG, "cannot write a new journal after emptying the trash; will retry", e);
         } finally {
             switching.unlock();
         }
