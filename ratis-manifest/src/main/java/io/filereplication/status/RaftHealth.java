@@ -161,11 +161,15 @@ public final class RaftHealth {
         }
         noteLeader(division.getInfo());
         Duration silence = silence();
-        return silence.compareTo(maxSilence(division)) < 0
-                ? Optional.empty()
-                : found(
-                        noLeader("for " + silence.toSeconds() + " s", division).with("seconds", silence.toSeconds()),
-                        false);
+        if (silence.compareTo(maxSilence(division)) < 0) {
+            return Optional.empty();
+        }
+        // Ratis leaves the group open on a member that has missed the log entry of its removal.
+        if (isRemoved.getAsBoolean()) {
+            return found(Code.REMOVED.problem("This node is not a member any more: stop it, or add it again"), false);
+        }
+        return found(
+                noLeader("for " + silence.toSeconds() + " s", division).with("seconds", silence.toSeconds()), false);
     }
 
     /** An idle leader sends only two heartbeats in each election timeout, which an application may have made long. */

@@ -257,7 +257,7 @@ class GroupRemovalTest {
             add(leaving, RaftGroup.valueOf(id));
         }
         FileReplicationServer returned = restarts ? start(member.builder(RaftGroup.valueOf(id))) : leaving;
-        await().atMost(TIMEOUT).ignoreExceptions().until(() -> hasCampaigned(returned));
+        await().atMost(TIMEOUT).ignoreExceptions().untilAsserted(() -> assertReportsRemoval(returned));
         setMembers(peers);
 
         assertHasFiles(returned, "a", "b");
@@ -275,10 +275,12 @@ class GroupRemovalTest {
         return server.setConfiguration(request).isSuccess();
     }
 
-    /** A member reports that it has no leader only after several election timeouts. */
-    private boolean hasCampaigned(FileReplicationServer server) {
-        Problem.Code code =
-                server.group(id).raftProblem().orElseThrow().details().code();
-        return code == Problem.Code.NO_LEADER || code == Problem.Code.RAFT_STOPPED;
+    /** The member has campaigned by then, because this report comes only after several election timeouts. */
+    private void assertReportsRemoval(FileReplicationServer server) {
+        assertThat(server.group(id).raftProblem()).hasValueSatisfying(problem -> {
+            assertThat(problem.details().code()).isEqualTo(Problem.Code.REMOVED);
+            assertThat(problem.sentence()).contains("not a member any more").doesNotContain("restart");
+            assertThat(problem.needsRestart()).isFalse();
+        });
     }
 }
