@@ -568,7 +568,7 @@ final class Pulls {
             supersede(pull, "replaced or deleted before it was published");
             recheck(pull.path(), null);
         } else if (outcome.result() == LocalFiles.Result.POSTPONED) {
-            retrySoon(pull, "the manifest is being loaded or changed");
+            retrySoon(pull, "the manifest is being loaded or changed, or a program may register the path's new file");
         } else if (failure == null) {
             retry(pull, "publishing was interrupted");
         } else if (failure.kind() == StorageException.Kind.NO_ROOM) {

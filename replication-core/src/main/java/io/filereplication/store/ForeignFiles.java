@@ -19,7 +19,7 @@ final class ForeignFiles {
 
     private record Content(FileStamp stamp, @Nullable Sha256 sha256) {}
 
-    private record Sighting(long inode, long nanos) {}
+    private record Sighting(FileStamp replaced, long inode, long nanos) {}
 
     private final Map<FilePath, Content> contents = bounded();
     /** Files whose fsync failed. They still read correctly, but the disk may not have their bytes. Only a new copy can be trusted. */
@@ -66,11 +66,14 @@ final class ForeignFiles {
         return known != null && entry.sha256().equals(known.sha256()) ? known.stamp() : null;
     }
 
-    /** Returns the time since the first call for this inode. A file that keeps growing does not become new again. */
-    synchronized Duration knownFor(FilePath path, long inode, long nowNanos) {
+    /**
+     * Returns the time since this inode was first seen in place of the published file {@code replaced}. A file that keeps
+     * growing does not become new again, but one that reuses the inode after a repair does.
+     */
+    synchronized Duration knownFor(FilePath path, FileStamp replaced, long inode, long nowNanos) {
         Sighting first = sightings.get(path);
-        if (first == null || first.inode() != inode) {
-            first = new Sighting(inode, nowNanos);
+        if (first == null || first.inode() != inode || !first.replaced().equals(replaced)) {
+            first = new Sighting(replaced, inode, nowNanos);
             sightings.put(path, first);
         }
         return Duration.ofNanos(nowNanos - first.nanos());

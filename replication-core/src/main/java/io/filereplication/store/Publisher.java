@@ -357,7 +357,9 @@ final class Publisher {
             return false;
         }
         long now = parts.host().scheduler().nanoTime();
-        return foreign.knownFor(known.path(), seen.stamp().inode(), now).compareTo(REGISTRATION_GRACE) < 0;
+        Duration age =
+                foreign.knownFor(known.path(), known.stamp(), seen.stamp().inode(), now);
+        return age.compareTo(REGISTRATION_GRACE) < 0;
     }
 
     private boolean isHere(FileEntry entry) throws StorageException {

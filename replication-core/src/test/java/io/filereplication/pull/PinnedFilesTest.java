@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Names;
+import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.PendingFile;
 import java.time.Duration;
 import java.util.List;
@@ -100,6 +101,10 @@ class PinnedFilesTest {
         assertThat(node.puller.verifySoon(old)).isTrue(); // as after the request of a peer that is behind
         node.advance(Duration.ofSeconds(9));
         assertThat(node.files.read(PATH)).isEqualTo(content("placed"));
+        assertThat(node.files.files().open(PATH, old.sha256(), old.sizeBytes()))
+                .as("readers do not wait for the path")
+                .isInstanceOfSatisfying(
+                        Opening.Opened.class, opened -> opened.file().close());
 
         node.advance(Duration.ofMinutes(1));
         node.assertHere(old);
