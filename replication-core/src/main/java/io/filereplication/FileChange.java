@@ -118,6 +118,10 @@ public interface FileChange extends AutoCloseable {
      * Registers the file that already exists at {@code path} below the storage root. The file is hashed and fsynced,
      * and rejected if its size, inode or modification time changes meanwhile. Never change its bytes in place, either
      * during this call or afterwards.
+     *
+     * <p>If you rename a new version over a registered file, call this method within ten seconds. After that, a repair
+     * may move your file to {@code .filereplication/kept/} and restore the old version, which this method would then
+     * register again. With several large files, rename each one just before its call.
      */
     FileChange register(FilePath path, Attributes attributes) throws StorageException, InterruptedException;
 
