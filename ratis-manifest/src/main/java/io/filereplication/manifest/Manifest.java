@@ -479,7 +479,7 @@ public final class Manifest implements ManifestView {
 
     @Override
     public @Nullable FileEntry get(FilePath path) {
-        return state.entries.get(path);
+        return state.byPath.get(path);
     }
 
     @Override
@@ -509,7 +509,7 @@ public final class Manifest implements ManifestView {
     /** Like {@link #get}, but if the result shows a change, then every later read shows all of that change. */
     public @Nullable FileEntry getConsistent(FilePath path) {
         ManifestState from = state;
-        FileEntry entry = from.entries.get(path);
+        FileEntry entry = from.byPath.get(path);
         var unused = from.awaitWritten();
         return entry;
     }

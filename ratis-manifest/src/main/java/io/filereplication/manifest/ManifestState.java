@@ -8,6 +8,7 @@ import io.filereplication.manifest.proto.ManifestProtocol.ChangeProto;
 import io.filereplication.manifest.proto.ManifestProtocol.ChangesProto;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.manifest.proto.ManifestProtocol.OpenProto;
+import io.filereplication.store.RecentPaths;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -34,6 +35,8 @@ final class ManifestState {
     private static final long PARK_NANOS = 50_000;
 
     final ConcurrentSkipListMap<FilePath, FileEntry> entries;
+    /** Makes each change of {@link #entries}. */
+    final RecentPaths<FileEntry> byPath;
 
     final Origins origins;
     private final Map<NodeId, Session> sessions;
@@ -62,6 +65,7 @@ final class ManifestState {
     /** Creates a state without entries and sessions from the header of a snapshot. */
     ManifestState(long appliedIndex, int enabledFormat, long round, @Nullable UUID history) {
         this.entries = new ConcurrentSkipListMap<>();
+        this.byPath = new RecentPaths<>(entries);
         this.origins = new Origins();
         this.sessions = new ConcurrentHashMap<>();
         this.appliedIndex = appliedIndex;
@@ -73,6 +77,7 @@ final class ManifestState {
 
     private ManifestState(ManifestState empty, SortedEntries loaded) {
         this.entries = new ConcurrentSkipListMap<>(loaded);
+        this.byPath = new RecentPaths<>(entries);
         this.origins = empty.origins;
         this.sessions = empty.sessions;
         this.appliedIndex = empty.appliedIndex;
@@ -227,11 +232,7 @@ final class ManifestState {
         if (before != null && !cursors.isEmpty()) {
             cursors.forEach(cursor -> cursor.overwrites(index, before));
         }
-        if (after == null) {
-            entries.remove(edit.path());
-        } else {
-            entries.put(edit.path(), after);
-        }
+        byPath.set(edit.path(), after);
         count(before, after);
     }
 

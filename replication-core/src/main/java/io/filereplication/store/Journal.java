@@ -99,6 +99,8 @@ final class Journal implements AutoCloseable {
     private final GroupId group;
     private final NodeLog log;
     private final ConcurrentSkipListMap<FilePath, PublishedFile> published = new ConcurrentSkipListMap<>();
+    /** Makes each lookup and each change of {@link #published}. */
+    private final RecentPaths<PublishedFile> byPath = new RecentPaths<>(published);
     /** Guards each change of {@link #published}, so that both agree. */
     private final ContentIndex index = new ContentIndex();
     /** The files that have lost their path according to the records, by their name in {@code kept/}, until {@link #takeRemoved}. */
@@ -242,7 +244,7 @@ final class Journal implements AutoCloseable {
 
     /** Reads the journal with this number. Returns false if its beginning is incomplete; the readable part is still loaded. */
     private boolean read(long found) throws StorageException {
-        published.clear();
+        published.keySet().forEach(path -> byPath.set(path, null));
         index.clear();
         removed.clear();
         notes.clear();
@@ -360,9 +362,9 @@ final class Journal implements AutoCloseable {
      */
     List<Removed> leaving(JournalRecord record) {
         List<FileEntry> old = new ArrayList<>();
-        record.taken().stream().map(published::get).filter(Objects::nonNull).forEach(file -> old.add(file.entry()));
+        record.taken().stream().map(byPath::get).filter(Objects::nonNull).forEach(file -> old.add(file.entry()));
         for (PublishedFile file : record.given()) {
-            PublishedFile before = published.get(file.path());
+            PublishedFile before = byPath.get(file.path());
             if (before != null && !before.entry().hasContentOf(file.entry())) {
                 old.add(before.entry());
             }
@@ -385,7 +387,7 @@ final class Journal implements AutoCloseable {
     /** Adds the path's current file to its former files, and returns that list. */
     private List<PublishedFile> formerOf(FilePath path) {
         List<PublishedFile> files = former.computeIfAbsent(path, key -> new ArrayList<>());
-        PublishedFile now = published.get(path);
+        PublishedFile now = byPath.get(path);
         if (now != null) {
             files.add(now);
         }
@@ -440,18 +442,18 @@ final class Journal implements AutoCloseable {
 
     @Nullable
     PublishedFile get(FilePath path) {
-        return published.get(path);
+        return byPath.get(path);
     }
 
     /** Returns true if the path has this content and no running switch changes the path. */
     boolean has(FileEntry entry) {
-        PublishedFile file = published.get(entry.path());
+        PublishedFile file = byPath.get(entry.path());
         return file != null && file.has(entry) && !isChanging(entry.path());
     }
 
     /** Returns true if the path has this content, perhaps damaged. */
     boolean lists(FileEntry entry) {
-        PublishedFile file = published.get(entry.path());
+        PublishedFile file = byPath.get(entry.path());
         return file != null && file.entry().hasContentOf(entry);
     }
 
@@ -485,7 +487,7 @@ final class Journal implements AutoCloseable {
     List<PublishedFile> inTheWayOf(FilePath path) {
         List<PublishedFile> found = new ArrayList<>();
         for (FilePath above = path.parent(); above != null; above = above.parent()) {
-            PublishedFile file = published.get(above);
+            PublishedFile file = byPath.get(above);
             if (file != null) {
                 found.add(file);
             }
@@ -518,7 +520,7 @@ final class Journal implements AutoCloseable {
     }
 
     private Stream<PublishedFile> find(Stream<FilePath> paths, Sha256 sha256) {
-        return paths.map(published::get)
+        return paths.map(byPath::get)
                 .filter(file -> file != null && file.entry().sha256().equals(sha256));
     }
 
@@ -566,7 +568,7 @@ final class Journal implements AutoCloseable {
     /** Marks a file as doubtful, because another program has changed or removed it. Only in memory; the next process detects the change again. */
     void doubt(PublishedFile file) {
         synchronized (index) {
-            if (file.equals(published.get(file.path()))) {
+            if (file.equals(byPath.get(file.path()))) {
                 set(file.path(), file.doubted());
             }
         }
@@ -577,9 +579,9 @@ final class Journal implements AutoCloseable {
         synchronized (index) {
             if (other.inode() == file.stamp().inode()) {
                 doubt(file);
-            } else if (file.equals(published.get(file.path()))) {
+            } else if (file.equals(byPath.get(file.path()))) {
                 PublishedFile doubted = file.doubted();
-                index.replace(published.put(file.path(), doubted), doubted);
+                index.replace(byPath.set(file.path(), doubted), doubted);
             }
         }
     }
@@ -587,7 +589,7 @@ final class Journal implements AutoCloseable {
     /** Gives the path a file, or none. */
     private void set(FilePath path, @Nullable PublishedFile file) {
         synchronized (index) {
-            index.replace(file == null ? published.remove(path) : published.put(path, file), file);
+            index.replace(byPath.set(path, file), file);
         }
         watchers.forEach(watcher -> watcher.accept(path));
     }
@@ -609,7 +611,7 @@ final class Journal implements AutoCloseable {
         List<PublishedFile> given = new ArrayList<>();
         List<FilePath> taken = new ArrayList<>();
         for (FilePath path : unsettled) {
-            PublishedFile file = published.get(path);
+            PublishedFile file = byPath.get(path);
             if (file != null && file.isStill(disk.stat(path.value()))) {
                 given.add(file);
             } else {

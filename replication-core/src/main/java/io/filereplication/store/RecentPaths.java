@@ -1,0 +1,61 @@
+package io.filereplication.store;
+
+import io.filereplication.FilePath;
+import io.filereplication.Internal;
+import java.util.concurrent.ConcurrentMap;
+import java.util.concurrent.atomic.AtomicReferenceArray;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A cache in front of a sorted map of paths. Each step of a put looks up its path again, and a lookup in a large skip
+ * list misses the processor's caches dozens of times. A hash index of all paths would cost heap, and its growth would
+ * pause the writer.
+ *
+ * <p>A lookup returns a value that the map had during the call, so it agrees with direct reads of the map. All changes
+ * must go through this object, on one thread at a time. Any thread may read, and nobody waits.
+ */
+@Internal
+public final class RecentPaths<V> {
+    private static final int SLOTS = 1_024;
+
+    private final ConcurrentMap<FilePath, V> map;
+    private final AtomicReferenceArray<@Nullable Slot<V>> slots = new AtomicReferenceArray<>(SLOTS);
+
+    /** Occupies a slot while the map changes. */
+    private final Slot<V> changing = new Slot<>(null, null);
+
+    /** {@code value} is null if the map lacks the path. */
+    private record Slot<V>(
+            @Nullable FilePath path, @Nullable V value) {}
+
+    public RecentPaths(ConcurrentMap<FilePath, V> map) {
+        this.map = map;
+    }
+
+    public @Nullable V get(FilePath path) {
+        int index = indexOf(path);
+        Slot<V> seen = slots.get(index);
+        if (seen != null && path.equals(seen.path())) {
+            return seen.value();
+        }
+        V value = map.get(path);
+        if (seen == null || seen.path() != null) {
+            // Fails if a change has begun since, because each change leaves a new object in the slot.
+            slots.compareAndSet(index, seen, new Slot<>(path, value));
+        }
+        return value;
+    }
+
+    /** Gives the path a value, or removes it. Returns its former value. */
+    public @Nullable V set(FilePath path, @Nullable V value) {
+        int index = indexOf(path);
+        slots.set(index, changing);
+        V before = value == null ? map.remove(path) : map.put(path, value);
+        slots.set(index, new Slot<>(path, value));
+        return before;
+    }
+
+    private static int indexOf(FilePath path) {
+        return Math.floorMod(path.hashCode(), SLOTS);
+    }
+}
