@@ -3,7 +3,6 @@ package io.filereplication.benchmark;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
@@ -14,6 +13,8 @@ import java.util.stream.Stream;
  *
  * <p>The speed of a virtual machine changes within minutes, by more than the builds differ. So both clusters run all the time, and take
  * short turns at the same work. A cluster's time also counts while the other has its turn, because nodes do some work later.
+ *
+ * <p>The processor time of a process omits its waits for the disk, so the row that uses a disk also compares the rates.
  */
 record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final int NODES = 3;
@@ -58,6 +59,9 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
         }
     }
 
+    /** This build relative to the released one. */
+    private record Round(double cpuRatio, double rateRatio) {}
+
     void run() throws Exception {
         Optional<Path> jar = Workspace.releasedJar();
         if (jar.isEmpty()) {
@@ -80,9 +84,9 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
         int half = quick ? 1 : row.rounds / 2;
         Times started = Times.of(ours, released);
         for (int i = 0; i < half; i++) {
-            Times unused = round(ours, released);
+            Round unused = round(ours, released);
         }
-        Runs<Times> warm = Runs.of(half, half, () -> round(ours, released));
+        Runs<Round> warm = Runs.of(half, half, () -> round(ours, released));
         TimeUnit.SECONDS.sleep(quick ? 0 : LATE_WORK.toSeconds());
         Times all = Times.of(ours, released).since(started);
 
@@ -90,16 +94,25 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
         report.add(Result.once(name + "_cpu_s", "s", "", all.ours()));
         report.add(Result.once(name + "_cpu_s_released", "s", "", all.released()));
         report.add(Result.once(name + "_cpu_over_released", "ratio", "<= 1.05", all.ratio()));
-        report.addMeasured(name + "_warm_cpu_over_released", "ratio", "<= 1.05", warm, Times::ratio);
+        report.addMeasured(name + "_warm_cpu_over_released", "ratio", "<= 1.05", warm, Round::cpuRatio);
+        if (row == Row.S3_PUT) {
+            report.addMeasured(name + "_warm_rate_vs_released", "ratio", ">= 0.95", warm, Round::rateRatio);
+        }
     }
 
     /** The order of the turns cancels a steady change of the machine's speed. */
-    private static Times round(Cluster ours, Cluster released) throws Exception {
+    private static Round round(Cluster ours, Cluster released) throws Exception {
         Times before = Times.of(ours, released);
-        for (Cluster cluster : List.of(ours, released, released, ours)) {
-            cluster.turn().run();
-        }
-        return Times.of(ours, released).since(before);
+        double ourSeconds = timeTurn(ours);
+        double releasedSeconds = timeTurn(released) + timeTurn(released);
+        ourSeconds += timeTurn(ours);
+        return new Round(Times.of(ours, released).since(before).ratio(), releasedSeconds / ourSeconds);
+    }
+
+    private static double timeTurn(Cluster cluster) throws Exception {
+        long begun = System.nanoTime();
+        cluster.turn().run();
+        return (System.nanoTime() - begun) / 1e9;
     }
 
     private Cluster start(Row row, Path jar) throws Exception {
