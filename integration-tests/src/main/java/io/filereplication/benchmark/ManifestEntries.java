@@ -17,9 +17,10 @@ import java.util.Locale;
 import java.util.Objects;
 import java.util.SplittableRandom;
 import java.util.UUID;
+import java.util.function.LongFunction;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
-/** Registrations for the manifest benchmarks: paths of 85 bytes, no attributes, and 20 origins with one writer session each. */
+/** Registrations for the manifest benchmarks: paths of 85 bytes, and 20 origins with one writer session each. */
 final class ManifestEntries {
     static final GroupId GROUP = new GroupId(new UUID(7, 7));
     private static final int ORIGINS = 20;
@@ -28,11 +29,18 @@ final class ManifestEntries {
     private static final Instant CREATED = Instant.parse("2026-01-01T00:00:00Z");
 
     private final Manifest manifest;
+    private final LongFunction<Attributes> attributes;
     private final long[] epochs = new long[ORIGINS];
     private final long[] sequences = new long[ORIGINS];
 
     /** Opens a session for each origin in {@code manifest}. */
     ManifestEntries(Manifest manifest) {
+        this(manifest, number -> Attributes.NONE);
+    }
+
+    /** Gives each file the {@code attributes} of its number. */
+    ManifestEntries(Manifest manifest, LongFunction<Attributes> attributes) {
+        this.attributes = attributes;
         this.manifest = manifest;
         for (int i = 0; i < ORIGINS; i++) {
             NodeId origin = origin(i);
@@ -51,6 +59,10 @@ final class ManifestEntries {
 
     /** The change that registers {@code number}. */
     static Change register(long number) {
+        return register(number, Attributes.NONE);
+    }
+
+    private static Change register(long number, Attributes attributes) {
         // Paths have 85 characters. Files with adjacent numbers are in the same directory.
         FilePath path = path(number);
         byte[] digest = new byte[Sha256.BYTES];
@@ -59,8 +71,7 @@ final class ManifestEntries {
         while (words.hasRemaining()) {
             words.putLong(random.nextLong());
         }
-        Change.Put put =
-                new Change.Put(path, Sha256.of(digest), 1 + number % 10_000_000, CREATED, Attributes.NONE, null);
+        Change.Put put = new Change.Put(path, Sha256.of(digest), 1 + number % 10_000_000, CREATED, attributes, null);
         return new Change(1, List.of(), List.of(put), ByteString.EMPTY);
     }
 
@@ -74,7 +85,7 @@ final class ManifestEntries {
 
     /** Creates the next log entry, which registers {@code number}. Entries must be applied in this order. */
     ByteString entry(long number) {
-        return entry(number, List.of(LogEntries.encode(register(number))));
+        return entry(number, List.of(LogEntries.encode(register(number, attributes.apply(number)))));
     }
 
     private ByteString entry(long number, List<LogEntries.Encoded> changes) {
@@ -88,7 +99,7 @@ final class ManifestEntries {
             for (int origin = 0; origin < ORIGINS; origin++) {
                 List<LogEntries.Encoded> changes = new ArrayList<>(SHARED);
                 for (long number = from + origin; number < Math.min(end, from + SHARED * ORIGINS); number += ORIGINS) {
-                    changes.add(LogEntries.encode(register(number)));
+                    changes.add(LogEntries.encode(register(number, attributes.apply(number))));
                 }
                 manifest.apply(manifest.appliedIndex() + 1, entry(from + origin, changes));
             }

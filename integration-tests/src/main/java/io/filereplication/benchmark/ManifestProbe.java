@@ -1,5 +1,6 @@
 package io.filereplication.benchmark;
 
+import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.manifest.Manifest;
 import java.io.IOException;
@@ -8,7 +9,10 @@ import java.io.OutputStream;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HexFormat;
 import java.util.Locale;
+import java.util.Map;
+import java.util.function.LongFunction;
 
 /**
  * Makes one measurement of a manifest and prints the numbers, separated by spaces. Each measurement has its own process, so others do not
@@ -16,6 +20,7 @@ import java.util.Locale;
  *
  * <ul>
  *   <li>{@code heap COUNT}: bytes of heap for each entry
+ *   <li>{@code heap-s3 COUNT}: the same with an ETag and a content type
  *   <li>{@code save COUNT FILE}: writes a snapshot and prints nothing
  *   <li>{@code load COUNT FILE}: milliseconds from the start of the main method until the manifest is loaded from a snapshot and has
  *       served a read
@@ -33,7 +38,8 @@ final class ManifestProbe {
         long began = System.nanoTime();
         long count = Long.parseLong(args[1]);
         switch (args[0]) {
-            case "heap" -> System.out.println(heapPerEntry(count));
+            case "heap" -> System.out.println(heapPerEntry(count, number -> Attributes.NONE));
+            case "heap-s3" -> System.out.println(heapPerEntry(count, ManifestProbe::ofS3Object));
             case "save" -> save(count, Path.of(args[2]));
             case "load" -> System.out.println(load(began, count, Path.of(args[2])));
             case "delay" -> delay(count, Path.of(args[2]), Integer.parseInt(args[3]));
@@ -41,12 +47,17 @@ final class ManifestProbe {
         }
     }
 
-    private static double heapPerEntry(long count) {
+    private static Attributes ofS3Object(long number) {
+        return Attributes.of(
+                Map.of("s3.etag", HexFormat.of().toHexDigits(number).repeat(2), "s3.0", ":application/octet-stream"));
+    }
+
+    private static double heapPerEntry(long count, LongFunction<Attributes> attributes) {
         // Loads all classes first, so that they do not count as heap of the entries.
-        new ManifestEntries(new Manifest(ManifestEntries.GROUP)).fill(0, WARM_UP);
+        new ManifestEntries(new Manifest(ManifestEntries.GROUP), attributes).fill(0, WARM_UP);
         long before = usedAfterCollection();
         Manifest manifest = new Manifest(ManifestEntries.GROUP);
-        new ManifestEntries(manifest).fill(0, count);
+        new ManifestEntries(manifest, attributes).fill(0, count);
         return (usedAfterCollection() - before) / (double) manifest.count();
     }
 

@@ -8,13 +8,24 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Checks the manual's sizing table: direct memory, open files, and the heap and the snapshot of a manifest. */
+/**
+ * Checks the manual's sizing table: direct memory, open files, the heap for files and for the log, and the size of a
+ * snapshot. Other tests check the remaining rows:
+ *
+ * <ul>
+ *   <li>disk for files: {@code SpaceReservationsTest} and {@code TrashTest}
+ *   <li>disk for the log: {@code BackgroundSnapshotTest} and {@code LongLogTest}
+ *   <li>network: {@code ForwardingTest}, {@code FailingRelaysTest} and {@code SitesTest}
+ * </ul>
+ */
 @Tag("slow")
 class SizingIT {
     private static final Path MANUAL = Path.of("..", "docs", "operations.md");
@@ -25,6 +36,10 @@ class SizingIT {
     private static final int WRITERS = 4;
     private static final int SMALL_FILES = 150;
     private static final long MAX_WRITER_BYTES = 96_000_000;
+
+    /** Without dead space, a collection leaves only the live objects. */
+    private static final List<String> EXACT_HEAP = List.of(
+            "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0", "-XX:-UseTLAB", "-Xmx200m");
 
     @Test
     void steadyWritingNeedsNoGarbageCollection(@TempDir Path directory) throws Exception {
@@ -60,19 +75,38 @@ class SizingIT {
         Path snapshot = directory.resolve("snapshot");
         try (Workspace workspace = Workspace.create(directory)) {
             double heapBytes = Double.parseDouble(probe(workspace, "heap", Integer.toString(files)));
+            double s3HeapBytes = Double.parseDouble(probe(workspace, "heap-s3", Integer.toString(files)));
             probe(workspace, "save", Integer.toString(files), snapshot.toString());
 
             assertThat(heapBytes + JOURNAL_BYTES).isLessThanOrEqualTo(numberBefore(" bytes for each registered file"));
+            assertThat(s3HeapBytes + JOURNAL_BYTES)
+                    .isLessThanOrEqualTo(
+                            numberBefore(" bytes for each registered file") + numberBefore(" bytes more with an ETag"));
             assertThat(Files.size(snapshot) / files).isLessThanOrEqualTo(numberBefore(" bytes per file, plus the log"));
         }
     }
 
+    @Test
+    @Timeout(value = 5, unit = TimeUnit.MINUTES)
+    void aLongLogNeedsOnlyTheStatedCache(@TempDir Path directory) throws Exception {
+        try (Workspace workspace = Workspace.create(directory)) {
+            ChildProcess node = new ChildProcess(
+                    workspace,
+                    EXACT_HEAP,
+                    HistoryMain.class,
+                    List.of(workspace.onDisk("node").toString()),
+                    directory.resolve("log"));
+
+            long grownBytes = Long.parseLong(node.send("heap 45")); // logs 41 MB
+
+            // The node also holds the changes that are under way.
+            assertThat(grownBytes).isLessThan((numberBefore(" MB of cache") + 8L) * MIB);
+        }
+    }
+
     private static String probe(Workspace workspace, String... arguments) throws Exception {
-        // Without dead space, a collection leaves only the live objects.
-        List<String> options = List.of(
-                "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0", "-XX:-UseTLAB", "-Xmx200m");
         return workspace.run(
-                Workspace.java(options, ManifestProbe.class, List.of(arguments)), null, IngestGroup.TIMEOUT);
+                Workspace.java(EXACT_HEAP, ManifestProbe.class, List.of(arguments)), null, IngestGroup.TIMEOUT);
     }
 
     private static void assertWithin(long allowedBytes, IngestGroup.Turn turn) {

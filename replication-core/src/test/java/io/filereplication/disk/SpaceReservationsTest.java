@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.StorageException;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 final class SpaceReservationsTest {
     private static final long STEP = SpaceReservations.STEP_BYTES;
@@ -14,6 +16,16 @@ final class SpaceReservationsTest {
 
     SpaceReservationsTest() {
         disk.space = new Disk.Space(100 * STEP, 0);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2000, 100", "100000, 1024"})
+    void fivePercentOfTheDiskStayFreeButAtMostOneGib(long diskMib, long freeMib) throws Exception {
+        disk.space = new Disk.Space(diskMib << 20, diskMib << 20);
+
+        room.reserve((diskMib - freeMib) << 20);
+
+        assertThatThrownBy(() -> room.reserve(1)).isInstanceOf(StorageException.class);
     }
 
     @Test
