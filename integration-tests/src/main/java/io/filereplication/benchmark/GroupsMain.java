@@ -20,8 +20,6 @@ import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
-import org.apache.ratis.grpc.GrpcConfigKeys;
-import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
@@ -30,7 +28,6 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
-import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,22 +46,13 @@ final class GroupsMain {
     private GroupsMain(Path directory, boolean hasFiles, RaftPeer self, List<RaftPeer> peers) throws Exception {
         this.directory = directory;
         this.peers = peers;
-        RaftProperties properties = new RaftProperties();
+        RaftProperties properties = NodeMain.serverProperties(directory, self);
         Parameters parameters = new Parameters();
-        RaftServerConfigKeys.setStorageDir(
-                properties, List.of(directory.resolve("raft").toFile()));
         RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
         properties.set(RaftServerConfigKeys.Log.PREALLOCATED_SIZE_KEY, "64KB");
         properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "1s"); // as in a node
         properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "2s");
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(
-                properties, NetUtils.createSocketAddr(self.getAddress()).getPort());
-        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-        NettyConfigKeys.DataStream.setPort(
-                properties,
-                NetUtils.createSocketAddr(self.getDataStreamAddress()).getPort());
         plugin = !hasFiles
                 ? null
                 : FileReplicationPlugin.newBuilder()

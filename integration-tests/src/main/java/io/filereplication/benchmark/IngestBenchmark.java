@@ -10,10 +10,13 @@ import java.util.function.Function;
 /** The benchmark {@code ingest}: steady writing through the API of an embedded server, against {@link RatisChain}. */
 final class IngestBenchmark {
     private static final int MIB = 1 << 20;
+    private static final int MAX_MIB = 1_024;
     private static final int MAX_WRITERS = 4;
 
     private final Report report;
     private final boolean quick;
+    private final List<Integer> sizesMib;
+    private final List<Integer> writerCounts;
     private final IngestGroup plugin;
     private final IngestGroup ratis;
     private boolean isPluginFirst;
@@ -25,6 +28,8 @@ final class IngestBenchmark {
     IngestBenchmark(Workspace workspace, Report report, boolean quick) throws Exception {
         this.report = report;
         this.quick = quick;
+        sizesMib = LinksSettings.numbers("ingest.mib", quick ? "1,4" : "1,4,32,256", 1, MAX_MIB);
+        writerCounts = LinksSettings.numbers("ingest.writers", "1,4", 1, MAX_WRITERS);
         List<String> options = new ArrayList<>(ChildNode.OPTIONS);
         options.add("-XX:+DisableExplicitGC");
         plugin = new IngestGroup(workspace, IngestGroup.Kind.PLUGIN, options);
@@ -33,9 +38,10 @@ final class IngestBenchmark {
 
     void run() throws Exception {
         warmUp();
-        for (int mib : quick ? List.of(1, 4) : List.of(1, 4, 32, 256)) {
-            measure(mib, 1);
-            measure(mib, MAX_WRITERS);
+        for (int mib : sizesMib) {
+            for (int writers : writerCounts) {
+                measure(mib, writers);
+            }
         }
         report.add(Result.once("ingest_peak_direct_mb", "MB", "<= 96", peakDirectBytes / 1e6));
     }

@@ -30,14 +30,12 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
-import org.apache.ratis.util.NetUtils;
 
 /** One server of an {@link IngestGroup}: {@code IngestMain DIRECTORY KIND SELF PEER...}. The first peer leads and writes. */
 final class IngestMain {
@@ -97,19 +95,10 @@ final class IngestMain {
     }
 
     private static RaftProperties properties(Path directory, RaftPeer self) {
-        RaftProperties properties = new RaftProperties();
-        RaftServerConfigKeys.setStorageDir(
-                properties, List.of(directory.resolve("raft").toFile()));
+        RaftProperties properties = NodeMain.serverProperties(directory, self);
         // The writers saturate the processors, which must not cause elections.
         properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "2s");
         properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "4s");
-        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
-        GrpcConfigKeys.Server.setPort(
-                properties, NetUtils.createSocketAddr(self.getAddress()).getPort());
-        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
-        NettyConfigKeys.DataStream.setPort(
-                properties,
-                NetUtils.createSocketAddr(self.getDataStreamAddress()).getPort());
         return properties;
     }
 

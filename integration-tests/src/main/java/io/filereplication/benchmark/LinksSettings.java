@@ -36,10 +36,7 @@ record LinksSettings(Set<Row> rows, List<Integer> nodes, int mbit, long bytes) {
     static LinksSettings fromProperties(boolean quick) {
         Set<Row> rows = EnumSet.noneOf(Row.class);
         words("links.rows", "all").forEach(word -> rows.addAll(rows(word)));
-        List<Integer> nodes = words("links.nodes", quick ? "5" : "3,5,7")
-                .map(word -> number("links.nodes", word, MIN_NODES, MAX_NODES))
-                .distinct()
-                .toList();
+        List<Integer> nodes = numbers("links.nodes", quick ? "5" : "3,5,7", MIN_NODES, MAX_NODES);
         int mbit = number("links.mbit", property("links.mbit", "100"), 1, MAX_MBIT);
         int megabytes = number("links.mb", property("links.mb", quick ? "40" : "200"), MIN_MB, MAX_MB);
         return new LinksSettings(rows, nodes, mbit, megabytes * 1_000_000L);
@@ -66,6 +63,14 @@ record LinksSettings(Set<Row> rows, List<Integer> nodes, int mbit, long bytes) {
                     "links.rows has '" + word + "'. Use all, or some of " + String.join(",", names));
         }
         return List.of(Row.valueOf(word.toUpperCase(Locale.ROOT)));
+    }
+
+    /** The distinct numbers that the property {@code key} lists, or those of {@code otherwise} if it is empty. */
+    static List<Integer> numbers(String key, String otherwise, int min, int max) {
+        return words(key, otherwise)
+                .map(word -> number(key, word, min, max))
+                .distinct()
+                .toList();
     }
 
     static int number(String key, String word, int min, int max) {

@@ -10,10 +10,13 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 
 /**
@@ -81,6 +84,21 @@ final class NodeMain {
                 .setAddress(host + ":" + parts[1])
                 .setDataStreamAddress(host + ":" + parts[2])
                 .build();
+    }
+
+    /** The directory and the loopback addresses of a Ratis server that a benchmark builds itself. */
+    static RaftProperties serverProperties(Path directory, RaftPeer self) {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.setStorageDir(
+                properties, List.of(directory.resolve("raft").toFile()));
+        GrpcConfigKeys.Server.setHost(properties, LOOPBACK);
+        GrpcConfigKeys.Server.setPort(
+                properties, NetUtils.createSocketAddr(self.getAddress()).getPort());
+        NettyConfigKeys.DataStream.setHost(properties, LOOPBACK);
+        NettyConfigKeys.DataStream.setPort(
+                properties,
+                NetUtils.createSocketAddr(self.getDataStreamAddress()).getPort());
+        return properties;
     }
 
     /** Common settings of nodes and of the bare Ratis servers that they are compared with. */
