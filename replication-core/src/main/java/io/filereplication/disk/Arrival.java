@@ -41,6 +41,7 @@ public final class Arrival {
 
     private volatile boolean isClosed;
     private volatile boolean isDoubted;
+    private volatile boolean hadReader;
     private final AtomicReference<CompletableFuture<Void>> nextChange =
             new AtomicReference<>(new CompletableFuture<>());
 
@@ -116,8 +117,14 @@ public final class Arrival {
         return !isDoubted && isFor.test(peer);
     }
 
+    /** Returns true once a member has fetched from this file. */
+    boolean hadReader() {
+        return hadReader;
+    }
+
     /** Opens the file for reading. Returns null if it has left {@code partial/}. Blocks on the disk. */
     public @Nullable Reader open() throws StorageException {
+        hadReader = true;
         int before = truncations;
         Disk.Reader in = disk.read(place);
         return in == null ? null : new Reader(in, before);

@@ -20,8 +20,8 @@ import org.jspecify.annotations.Nullable;
  * Appends full chunks to a file with direct I/O, while the caller hashes the next chunk. Used by one thread at a time.
  *
  * <p>Direct I/O bypasses the page cache. That saves the receiver up to half of its CPU time, and a node that catches up does not push the
- * application's files out of the cache. The price is that the first reader reads the file from the disk. So a put does not use this class,
- * because other members read its file at once.
+ * application's files out of the cache. The price is that the first reader reads the file from the disk. So puts and relays do not use this class,
+ * because other members read their files at once.
  *
  * <p>One write is in flight at a time, and chunks that arrive meanwhile are batched into the next write. A write starts only after the
  * previous one has succeeded, so the file never has a hole.

@@ -230,6 +230,9 @@ public interface Disk extends AutoCloseable {
         /** A hint that nobody will read the file soon, so {@link #append} need not leave its first chunks in the page cache. */
         default void bypassCache() {}
 
+        /** A hint that another member reads the next bytes at once, so they should stay in the page cache. */
+        default void useCache() {}
+
         /** Truncates the file to {@code length} bytes. */
         void truncate(long length) throws StorageException;
 

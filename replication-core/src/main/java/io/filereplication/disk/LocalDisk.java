@@ -865,6 +865,11 @@ public final class LocalDisk implements Disk {
             cachedBytes = 0;
         }
 
+        @Override
+        public void useCache() {
+            mayBeDirect = false;
+        }
+
         /** Returns false if these bytes must go through the page cache. */
         private boolean appendedDirectly(ByteBuffer... parts) throws StorageException {
             long bytes = PartialFile.remaining(parts);

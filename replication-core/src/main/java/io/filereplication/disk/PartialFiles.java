@@ -112,6 +112,9 @@ public record PartialFiles(Disk disk, Writeback writeback, Consumer<StorageExcep
         @Override
         public void append(ByteBuffer... parts) throws StorageException {
             space.use(PartialFile.remaining(parts));
+            if (arrival != null && arrival.hadReader()) {
+                out().useCache();
+            }
             out().append(parts);
         }
 

@@ -107,6 +107,11 @@ public final class Writeback {
             out.bypassCache();
         }
 
+        @Override
+        public void useCache() {
+            out.useCache();
+        }
+
         private void syncIfDue() {
             if (unsyncedBytes >= syncBytes && isBusy.compareAndSet(false, true)) {
                 unsyncedBytes = 0;
