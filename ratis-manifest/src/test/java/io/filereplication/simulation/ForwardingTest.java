@@ -294,6 +294,26 @@ final class ForwardingTest {
     }
 
     @Test
+    void aStreamThatEndsAtOnceIsNotOffered() {
+        run(3, () -> {
+            life(1).calls().stream(PATH, content(CHUNK + 1), sent -> true);
+            awaitEverywhere(PATH);
+
+            assertThat(life(2).offeredUploads()).isZero();
+        });
+    }
+
+    @Test
+    void aClientThatPausesAfterAQuickFirstChunkIsForwarded() {
+        run(
+                3,
+                () -> life(1).calls().stream(PATH, content(2 * CHUNK), atByte(CHUNK + CHUNK / 2, () -> {
+                    pause(2 * SECOND);
+                    assertThat(received(2)).isGreaterThanOrEqualTo(CHUNK);
+                })));
+    }
+
+    @Test
     void aFileThatBeginsLikeThePublishedOneIsOfferedFromItsFirstDifference() {
         run(3, () -> {
             byte[] first = content(3 * CHUNK);

@@ -9,6 +9,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.disk.Arrival;
 import io.filereplication.store.PutFile;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.HashMap;
@@ -17,6 +18,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,6 +40,9 @@ public final class Forwarder {
     public static final int MAX_UPLOADS = 8;
     /** The time after which an offer is repeated. */
     public static final Duration REPEAT = Duration.ofSeconds(2);
+
+    /** An upload that ends within this time is not offered, because its hold request would overtake the prefetch. */
+    private static final Duration FIRST_OFFER_DELAY = Duration.ofMillis(20);
 
     private static final Logger LOG = LoggerFactory.getLogger(Forwarder.class);
 
@@ -95,18 +100,32 @@ public final class Forwarder {
     }
 
     /**
-     * Forwards a put from its first complete chunk. Call this before the first write. Never blocks.
+     * Forwards a put from its first complete chunk, unless it ends at once. Call this before the first write. Never blocks.
      *
      * @param attributes those that are known so far, for the filters of the voters
      * @param hasOutcome true once the put needs no more holders
      */
     public void forward(PutFile file, FilePath path, Attributes attributes, BooleanSupplier hasOutcome) {
-        if (isRelaying) {
-            file.offer((id, bytes) -> onChunk(new Upload(path, id, attributes, bytes, hasOutcome, new HashSet<>())));
+        if (!isRelaying) {
+            return;
         }
+        Deadline firstOffer = new Deadline(scheduler, FIRST_OFFER_DELAY);
+        AtomicBoolean hasTimer = new AtomicBoolean();
+        file.offer((id, bytes) -> {
+            Upload upload = new Upload(path, id, attributes, bytes, hasOutcome, new HashSet<>());
+            if (firstOffer.isOver()) {
+                onChunk(upload);
+            } else if (!hasTimer.getAndSet(true)) {
+                // The client may pause before its next chunk.
+                scheduler.schedule(firstOffer.left(), () -> onChunk(upload));
+            }
+        });
     }
 
     private synchronized void onChunk(Upload upload) {
+        if (upload.bytes().isClosed()) {
+            return;
+        }
         uploads.values().removeIf(Upload::isOver);
         if (uploads.size() < MAX_UPLOADS) {
             uploads.putIfAbsent(upload.path(), upload);
