@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
  *
  * <ul>
  *   <li>disk for files: {@code SpaceReservationsTest} and {@code TrashTest}
- *   <li>disk for the log: {@code BackgroundSnapshotTest} and {@code LongLogTest}
+ *   <li>disk for the log, and the number of snapshots: {@code BackgroundSnapshotTest} and {@code LongLogTest}
  *   <li>network: {@code ForwardingTest}, {@code FailingRelaysTest} and {@code SitesTest}
  * </ul>
  */
@@ -99,8 +99,22 @@ class SizingIT {
 
             long grownBytes = Long.parseLong(node.send("heap 45")); // logs 41 MB
 
-            // The node also holds the changes that are under way.
-            assertThat(grownBytes).isLessThan((numberBefore(" MB of cache") + 8L) * MIB);
+            System.out.println("Growth of the heap: " + grownBytes);
+            assertThat(grownBytes).isLessThan((long) numberBefore(" MiB of cache") * MIB);
+        }
+    }
+
+    @Test
+    void aLogEntryNeedsTheStatedHeap(@TempDir Path directory) throws Exception {
+        try (Workspace workspace = Workspace.create(directory)) {
+            List<String> arguments = List.of(workspace.onDisk("raft").toString());
+            int bytes = Integer.parseInt(workspace
+                    .run(Workspace.java(EXACT_HEAP, LogHeapMain.class, arguments), null, IngestGroup.TIMEOUT)
+                    .strip());
+
+            System.out.println("Heap for each log entry: " + bytes);
+            int stated = numberBefore(" bytes for each log entry");
+            assertThat(bytes).isBetween(stated / 2, stated);
         }
     }
 

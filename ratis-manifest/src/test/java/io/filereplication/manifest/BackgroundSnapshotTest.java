@@ -10,6 +10,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.SnapshotRetentionPolicy;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -78,6 +79,19 @@ class BackgroundSnapshotTest {
         writeIfDue(2);
         assertThat(snapshots.newestIndex()).isEqualTo(first + 2);
         assertThat(snapshots.olderIndex()).isEqualTo(first);
+    }
+
+    /** Ratis's default policy would keep all of them. {@code LongLogTest} shows that Ratis requests the cleanup. */
+    @Test
+    void theDiskHoldsAtMostThreeSnapshots() throws Exception {
+        snapshots.files().retainTwo();
+        for (int written = 1; written <= 5; written++) {
+            log.apply(put("c" + written, "3"));
+            writeIfDue(1);
+
+            assertThat(snapshots.files().directory().toFile().list()).hasSize(Math.min(written, 3));
+            snapshots.files().cleanupOldSnapshots(new SnapshotRetentionPolicy() {});
+        }
     }
 
     @Test
