@@ -115,9 +115,19 @@ final class FileChangeTest {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER);
         node.others.put(OTHER, HoldAnswer.fetching(0));
         byte[] bytes = new byte[SOURCE_BYTES];
+        // A stream that ends at once is not offered.
+        ByteArrayInputStream slow = new ByteArrayInputStream(bytes) {
+            @Override
+            public synchronized int read(byte[] target, int offset, int length) {
+                if (pos == 0) {
+                    node.time.advance(Duration.ofSeconds(1));
+                }
+                return super.read(target, offset, length);
+            }
+        };
         try (FileChange change = node.files.change();
                 FileChange.NewFile growing = change.create(B, bytes.length)) {
-            change.put(A, Channels.newChannel(new ByteArrayInputStream(bytes)), Attributes.NONE);
+            change.put(A, Channels.newChannel(slow), Attributes.NONE);
             growing.write(ByteBuffer.wrap(bytes, 0, bytes.length - 1));
             change.put(C, Files.write(directory.resolve("source"), bytes), Attributes.NONE);
             node.time.runReady();
