@@ -14,6 +14,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -24,7 +25,7 @@ import java.util.stream.Stream;
  * <p>The decision is a claim in the file's {@link Kept} record, and the {@link Journal} makes it durable. A snapshot announces no changes, so the
  * comparison that follows it supplies the published entries that are gone, and {@link #review} the unpublished ones.
  *
- * <p>Thread-safe. No method blocks or does I/O, because the thread that applies the log calls some.
+ * <p>Thread-safe. After {@link #load}, no method blocks or does I/O, because the thread that applies the log calls some.
  */
 final class Losses {
     /** With more records, only exceptions to the default are noted for published files, so that a mass delete needs no heap before its switches. */
@@ -51,11 +52,22 @@ final class Losses {
         this.journaledIndex = journal.appliedIndex();
     }
 
-    /** Takes over the decisions of earlier processes. Call this when the kept files are loaded. */
+    /**
+     * Takes over the decisions of earlier processes. Call this when the kept files and the trash are loaded.
+     *
+     * <p>The journal does not record collections. If a lost entry has reached the trash, the kept file with its name belongs to a later put.
+     */
     void load() {
-        for (Removed file :
-                journal.takeRemoved(() -> kept.all().map(Kept::removal).filter(Objects::nonNull))) {
-            kept.update(file.name(), known -> known.hasFile() ? known.removed(file) : known);
+        List<Removed> decided =
+                journal.takeRemoved(() -> kept.all().map(Kept::removal).filter(Objects::nonNull)).stream()
+                        .filter(file -> kept.get(file.name()) != null)
+                        .toList();
+        Set<FileEntry> collected = trash.arrivedAmong(
+                decided.stream().filter(Removed::isLost).map(Removed::entry).collect(Collectors.toSet()));
+        for (Removed file : decided) {
+            if (!collected.contains(file.entry())) {
+                kept.update(file.name(), known -> known.removed(file));
+            }
         }
     }
 

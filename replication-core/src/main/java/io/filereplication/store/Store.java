@@ -174,8 +174,8 @@ public final class Store implements LocalFiles {
         }
         kept.load();
         Switch.finish(disk, journal, kept, log);
-        losses.load();
         parts.trash().load();
+        losses.load();
         reuse.start();
         nameForeignFiles();
     }

@@ -201,6 +201,29 @@ public final class Trash {
         return false;
     }
 
+    /** Returns those of the entries that are here. Another registration of the same content does not count, nor does an unreadable directory. */
+    public Set<FileEntry> arrivedAmong(Set<FileEntry> entries) {
+        List<Long> numbers = entries.stream()
+                .flatMap(entry -> places(entry).stream())
+                .map(Place::number)
+                .distinct()
+                .sorted()
+                .toList();
+        Set<FileEntry> arrived = new HashSet<>();
+        for (long number : numbers) {
+            try {
+                TrashBatch.read(disk, number).stream()
+                        .map(DeletedFile::entry)
+                        .filter(entries::contains)
+                        .forEach(arrived::add);
+            } catch (StorageException e) {
+                log.failure(
+                        LOG, "cannot read {}, so the trash may get its files twice", TrashBatch.directory(number), e);
+            }
+        }
+        return arrived;
+    }
+
     public long files() {
         return batches.values().stream().mapToLong(batch -> batch.files).sum();
     }

@@ -125,6 +125,37 @@ final class TrashTest {
     }
 
     @Test
+    void aRestartDoesNotTakeAFailedPutForTheEqualFileInTheTrash() throws Exception {
+        lose("a", SMALL);
+        settle();
+        List<String> before = onDisk();
+        store.keep(List.of(StoreFixture.receive(store, entry("a", SMALL, fixture.now), SMALL)));
+
+        restart();
+        fixture.manifest.round(fixture.manifest.round() + 1);
+        store.collect();
+
+        assertThat(onDisk()).hasSize(1).isEqualTo(before);
+        assertThat(disk.ownNames("kept")).isEmpty();
+    }
+
+    @Test
+    void aRestartKeepsALaterLossOfAFileInTheTrash() throws Exception {
+        FileEntry first = lose("a", SMALL);
+        settle();
+        fixture.scheduler.executeWith(task -> {}); // the first version stays in the trash
+        FileEntry second = entry("a", SMALL, first.createdAt());
+        change(List.of(second), SMALL);
+        fixture.now = fixture.now.plusSeconds(1);
+        change(List.of(), SMALL, second);
+
+        restart();
+
+        assertThat(onDisk()).hasSize(1);
+        assertThat(store.deleted("").map(DeletedFile::entry)).containsExactly(second);
+    }
+
+    @Test
     void theFilesOfOneRemovalHaveOneTime() throws Exception {
         FileEntry[] files = {put("a", SMALL), put("b", SMALL)};
         fixture.onClock = () -> fixture.now = fixture.now.plusMillis(1);
