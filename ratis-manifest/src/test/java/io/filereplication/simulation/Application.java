@@ -49,7 +49,12 @@ final class Application implements FileEvents {
             byte[] told = last.getValue()
                     .map(entry -> world.book().contentOf(entry.sha256()))
                     .orElse(null);
-            if (!Arrays.equals(shown, told) && !Checks.isNobodys(node, life, last.getKey())) {
+            if (!Arrays.equals(shown, told)
+                    && !Checks.isNobodys(node, life, last.getKey())
+                    && !world.counts()
+                            .excuses(
+                                    Excuse.PLACED_OVER_UNWANTED_FILE,
+                                    Checks.isPlacedOverUnwanted(node, life, last.getKey()))) {
                 return "the last event of " + last.getKey() + " told of " + last.getValue();
             }
         }

@@ -13,6 +13,7 @@ import io.filereplication.pull.PullProbe;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerConfig;
 import io.filereplication.pull.PullerStats;
+import io.filereplication.store.PublishedFile;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -707,7 +708,10 @@ final class Checks {
                 continue;
             }
             if (!node.wants(entry)) {
-                if (bytes != null && isLeftBehind(node, life, entry, bytes)) {
+                if (bytes != null
+                        && isLeftBehind(node, life, entry, bytes)
+                        && !counts.excuses(
+                                Excuse.PLACED_OVER_UNWANTED_FILE, isPlacedOverUnwanted(node, life, entry.path()))) {
                     return "it still shows an older version of " + entry + ", which it does not want";
                 }
                 continue;
@@ -772,6 +776,19 @@ final class Checks {
     /** True if the path shows a file that somebody has placed there and that is not registered. */
     static boolean isNobodys(SimulatedNode node, Life life, FilePath path) {
         return node.unrecorded().contains(path) && life.files().published(path) == null;
+    }
+
+    /** True if the application has replaced the file of a registered, unwanted content, and the store no longer trusts the path. */
+    static boolean isPlacedOverUnwanted(SimulatedNode node, Life life, FilePath path) {
+        FileEntry registered = life.manifest().get(path);
+        PublishedFile known = life.files().published(path);
+        return node.wasOverwritten(path, 0)
+                && node.unrecorded().contains(path)
+                && registered != null
+                && !node.wants(registered)
+                && known != null
+                && known.isDoubted()
+                && known.entry().hasContentOf(registered);
     }
 
     /** A file whose content is no longer registered, and which nobody will replace. */

@@ -85,6 +85,8 @@ enum Excuse {
     LEFTOVER_NEEDS_RESTART(Check.CLUSTER_COMES_TO_REST),
     /** Without periodic scans, an operator must start the scan that repeats a failed delete. */
     FAILED_DELETE_NEEDS_SCAN(Check.CLUSTER_COMES_TO_REST),
+    /** The store removes no file that it has not published, and no pull repairs a path that the filter excludes. */
+    PLACED_OVER_UNWANTED_FILE(Check.CLUSTER_COMES_TO_REST),
 
     // Stalls.
 

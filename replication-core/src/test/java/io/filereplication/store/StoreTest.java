@@ -526,6 +526,31 @@ final class StoreTest {
     }
 
     @Test
+    void aPlacedFileIsNotTakenForTheUnwantedContentThatItReplaced() throws Exception {
+        fixture.wantsAll = false;
+        FileEntry own = entry("d/a", ONE, 1, SELF);
+        fixture.manifest.register(own);
+        publish(store, own, ONE);
+        disk.place(A, TWO);
+        FileEntry unwanted = entry("d/a", ONE, 3, OTHER);
+        try (PendingFile placed = store.keepPlaced(A)) {
+            assertThat(placed.sha256()).isNotEqualTo(own.sha256());
+            fixture.manifest.register(entry("d/a", TWO, 2, SELF));
+            fixture.manifest.register(unwanted);
+        }
+
+        remove(A);
+        assertThat(disk.published().get(A)).isEqualTo(TWO);
+        assertThat(store.isPublished(unwanted)).isFalse();
+        assertThat(store.lookUp(unwanted)).isEqualTo(LocalFiles.Presence.ABSENT);
+
+        fixture.manifest.register(entry("d/a", LARGE, 4, OTHER));
+        remove(A);
+        assertThat(disk.published().get(A)).isEqualTo(TWO);
+        assertThat(store.published(A)).isNull();
+    }
+
+    @Test
     void aFileThatSomebodyChangedStaysWhenItsPathIsDeleted() throws Exception {
         pull("d/a", ONE, 1);
         disk.place(A, bytes("changed"));
