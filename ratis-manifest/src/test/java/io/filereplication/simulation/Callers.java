@@ -52,7 +52,10 @@ final class Callers {
     /** A small disk has this much space besides the files that are there. */
     private static final int MAX_FREE_BYTES = 2 * PrefixDigests.CHUNK_BYTES;
 
-    private static final int BUSY_CHANGES = 10;
+    /** The delay of a loaded burst can last into the next bursts. */
+    private static final long MAX_LOG_DELAY = 2 * SECOND;
+    /** The longest time between two log entries of a busy writer, which may pause and open a session in between. */
+    private static final long MAX_WRITER_GAP = 2 * MAX_LOG_DELAY + SECOND;
 
     /** A put needs fewer inodes, also with a new directory and its digests. */
     private static final int INODES_OF_A_PUT = 4;
@@ -204,7 +207,7 @@ final class Callers {
             case CALM -> {}
             case LOADED -> {
                 faults.load();
-                running(any(world.nodes())).raft().delay(faults.between(0, 2 * SECOND), 60 * SECOND);
+                running(any(world.nodes())).raft().delay(faults.between(0, MAX_LOG_DELAY), 60 * SECOND);
             }
             case SHORT_OF_SPACE -> {
                 hotContent = contents.size() - 1; // the largest
@@ -305,9 +308,10 @@ final class Callers {
                 life.process(),
                 "drain",
                 () -> life.calls().make("drain", () -> {
-                    int before = world.log().lastPosition();
-                    // A busy writer may keep the node from ever being idle.
-                    if (!life.drainAll(TIMEOUT) && world.log().lastPosition() < before + BUSY_CHANGES) {
+                    boolean hasFinished = life.drainAll(TIMEOUT);
+                    boolean isWriting = life.raft().hasWrittenWithin(MAX_WRITER_GAP);
+                    if (world.counts().fails(Check.DRAIN_FINISHES, !hasFinished)
+                            && !world.counts().excuses(Excuse.NODE_KEPT_WRITING, isWriting)) {
                         world.checks().violated(life.node(), "drain waited in vain for the puts of its node");
                     }
                 }));

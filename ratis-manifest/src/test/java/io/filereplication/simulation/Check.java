@@ -30,6 +30,7 @@ enum Check {
     CALLER_GETS_OWN_ENTRY,
     REJECTED_CALL_HAS_NO_EFFECT,
     EXPIRIES_ARE_BOUNDED,
+    DRAIN_FINISHES,
 
     // Pulls and readiness.
     CAUGHT_UP_NODE_HAS_FILE,

@@ -68,6 +68,11 @@ enum Excuse {
     /** The workload has corrupted a file or a message. */
     BYTES_WERE_CORRUPTED(Check.HEALTHY_BYTES_MATCH),
 
+    // Calls.
+
+    /** The application has not stopped writing, as a drain requires: the log still decided its changes at the timeout. */
+    NODE_KEPT_WRITING(Check.DRAIN_FINISHES),
+
     // Pulls and readiness.
 
     /** The workload has damaged or removed the file, and the node may not know that yet. */

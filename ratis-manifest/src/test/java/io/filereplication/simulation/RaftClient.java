@@ -29,6 +29,7 @@ final class RaftClient implements Writer.Log, MemberTransport {
     private final Faults faults;
     private long delayNanos;
     private long delayedUntil;
+    private long lastChangeAt = Long.MIN_VALUE;
 
     RaftClient(Life life) {
         this.life = life;
@@ -42,6 +43,11 @@ final class RaftClient implements Writer.Log, MemberTransport {
     void delay(long nanos, long periodNanos) {
         delayNanos = nanos;
         delayedUntil = kernel.now() + periodNanos;
+    }
+
+    /** True if the log has accepted or rejected a change of this node in the last {@code nanos}. */
+    boolean hasWrittenWithin(long nanos) {
+        return lastChangeAt >= kernel.now() - nanos;
     }
 
     @Override
@@ -61,6 +67,9 @@ final class RaftClient implements Writer.Log, MemberTransport {
                     kernel.now() < delayedUntil ? delayNanos : faults.delays(25) ? faults.between(0, 5 * SECOND) : 0;
             kernel.spawn(world.leader(), "proposal", () -> {
                 kernel.pause(nanos + world.network().latency());
+                if (entry.hasChanges()) {
+                    lastChangeAt = kernel.now();
+                }
                 reply.complete(world.commit(life, entry, bytes));
             });
         }
