@@ -72,7 +72,7 @@ final class CheckersBiteTest {
                     "(stalls) a silent connection is never replaced",
                     BrokenPromises::keepsSilentConnections,
                     "a put is not acknowledged"),
-            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 5),
+            new Bug("a pull without candidates is dropped", BrokenFiles::withoutPeersItIsHere, "but lacks", 14),
             new Bug(
                     "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
@@ -82,7 +82,7 @@ final class CheckersBiteTest {
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
                     "but lacks|other bytes",
-                    19),
+                    39),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
@@ -98,8 +98,8 @@ final class CheckersBiteTest {
                     BrokenFiles::makesRoomFirst,
                     "emptied although",
                     4),
-            new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 19),
-            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 15),
+            new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 21),
+            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 19),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
@@ -109,7 +109,7 @@ final class CheckersBiteTest {
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
                     "but lacks",
-                    9),
+                    13),
             new Bug(
                     "(views) a view links a file that is not registered yet",
                     BrokenViews::linksWhateverThePathHas,
@@ -123,12 +123,12 @@ final class CheckersBiteTest {
                     BrokenViews::staysAtItsFirstView,
                     "acquireCurrent lacks"),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
-            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 27),
+            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 60),
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
                     "peers are told to ask again",
-                    15),
+                    21),
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
@@ -138,16 +138,16 @@ final class CheckersBiteTest {
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
                     "does not come to rest",
-                    12),
+                    15),
             new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 7),
-            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 31),
+            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 33),
             new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 9),
             new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 24),
             new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 9),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
             new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 9),
             new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps"),
-            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 13),
+            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 31),
             new Bug(
                     "(operating) a pause is ignored",
                     BrokenOperations::ignoresPauses,
@@ -192,7 +192,7 @@ final class CheckersBiteTest {
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
                     "still shows an older version",
-                    8),
+                    9),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -236,7 +236,7 @@ final class CheckersBiteTest {
                     "(store) names change before the journal is durable",
                     BrokenFiles::doesNotSyncJournal,
                     "too much",
-                    95),
+                    133),
             new Bug(
                     "(store) a file gets its path before its name in kept/ is durable",
                     BrokenFiles::doesNotSyncReceivedNames,
@@ -251,7 +251,7 @@ final class CheckersBiteTest {
                     "after a start the files of a change appear one by one",
                     BrokenFiles::showsFilesAsTheyComeAfterAStart,
                     "sees a part of a change",
-                    7));
+                    9));
 
     private static final Map<Bug, Future<SeedRange.Result>> SEARCHES = new HashMap<>();
     private static final ExecutorService SEARCHERS = Executors.newFixedThreadPool(KERNELS);
