@@ -59,6 +59,7 @@ final class ApplyLoop {
         }
         this.shown = log.stateAt(node.snapshotIndex());
         this.heard = log.positionOf(node.snapshotIndex());
+        world.promises().startedFromSnapshot(heard);
     }
 
     Manifest manifest() {

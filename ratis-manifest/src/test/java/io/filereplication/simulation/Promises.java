@@ -87,6 +87,9 @@ final class Promises {
     /** The last step at which a node has installed a snapshot. */
     private long installedAt = -1;
 
+    /** The last change that a start has not replayed, because the node's own snapshot had it. */
+    private int lastUnreplayedPosition;
+
     /** The changes that nodes have skipped with a snapshot. */
     private final List<Skip> skips = new ArrayList<>();
 
@@ -210,6 +213,7 @@ final class Promises {
         committed.clear();
         puts.clear();
         losses.clear();
+        lastUnreplayedPosition = 0;
         skips.clear();
         emptyings.clear();
     }
@@ -354,6 +358,10 @@ final class Promises {
     void snapshotInstalled(SimulatedNode node, int afterPosition, int lastPosition) {
         skips.add(new Skip(node, node.process(), kernel.now(), afterPosition, lastPosition));
         installedAt = kernel.steps();
+    }
+
+    void startedFromSnapshot(int lastPosition) {
+        lastUnreplayedPosition = Math.max(lastUnreplayedPosition, lastPosition);
     }
 
     void journalLost() {
@@ -520,11 +528,12 @@ final class Promises {
                 emptyings.stream().anyMatch(each -> each.covers(entry.path()) && each.endNanos >= loss.nanos());
         boolean wasDamaged = world.nodes().stream()
                 .anyMatch(node -> node.wasDamaged(entry.path()) || node.hasRottedThroughLink(nameOf(entry)));
+        boolean wasSkipped = installedAt > loss.step() || lastUnreplayedPosition >= loss.position();
         return counts.excuses(Excuse.TRASH_WAS_EMPTIED, wasEmptied)
                 || counts.excuses(Excuse.TRASH_WAS_FULL, evictedAt >= committedAt)
                 || counts.excuses(Excuse.JOURNAL_WAS_LOST, journalLostAt >= committedAt)
                 || counts.excuses(Excuse.LOST_VERSION_WAS_DAMAGED, wasDamaged)
-                || counts.excuses(Excuse.SNAPSHOT_SUGGESTS_MOVE, installedAt > loss.step() && hasTwin(entry))
+                || counts.excuses(Excuse.SNAPSHOT_SUGGESTS_MOVE, wasSkipped && hasTwin(entry))
                 || counts.excuses(Excuse.SNAPSHOT_HID_LOSS, isUnknownToAllHolders(loss));
     }
 
