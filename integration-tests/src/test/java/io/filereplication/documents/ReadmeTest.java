@@ -87,7 +87,7 @@ class ReadmeTest {
                 .toList();
 
         assertThat(figures).hasSize(6);
-        assertThat(ratios).hasSize(2);
+        assertThat(ratios).hasSize(4);
         assertThat(Documents.read("docs/performance.md")).contains(figures).contains(ratios);
     }
 
