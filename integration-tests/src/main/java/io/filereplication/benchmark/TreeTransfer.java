@@ -26,7 +26,7 @@ final class TreeTransfer implements AutoCloseable {
      */
     private static final int MANY_FILES = 10_000;
 
-    /** No further run of a tree begins after this time, so that a slow machine needs less than ten minutes for a benchmark. */
+    /** No further run of a tree begins after this time, which limits a benchmark's duration on a slow machine. */
     private static final Duration LAST_BEGIN = Duration.ofSeconds(75);
 
     private static final Map<String, String> GOALS = Map.ofEntries(
