@@ -39,6 +39,7 @@ import io.filereplication.workaround.NativeTlsFallback;
 import io.filereplication.workaround.RaftInterceptors;
 import io.filereplication.workaround.SnapshotConfigurationFix;
 import io.filereplication.workaround.StaleMatchIndexFix;
+import io.filereplication.workaround.StartingGroupFix;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -687,6 +688,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
                 interceptors.addAll(onDemand.gates());
             }
             interceptors.add(mismatch);
+            // Sees a request before the interceptors above, which pass it unchecked if its group is not open yet.
+            interceptors.add(new StartingGroupFix(local::get));
             interceptors.add(new PeerDiscovery(
                     local, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
             interceptors.add(new HistoryGuard(groups::participation));

@@ -108,6 +108,11 @@ public final class PrivateAccess {
             field("RaftServerImpl", "snapshotInstallationHandler", Object.class),
             field("SnapshotInstallationHandler", "installSnapshotEnabled", boolean.class));
 
+    static final PrivateAccess GROUP_START = new PrivateAccess(
+            "a group may fail to start on a running server if its leader sends a snapshot just then",
+            "restart the server then",
+            field("RaftServerImpl", "startComplete", AtomicBoolean.class));
+
     static final PrivateAccess SERVER_LIFE_CYCLE = new PrivateAccess(
             "a server that was closed without a successful start leaves threads behind",
             "end the process then",
@@ -137,6 +142,7 @@ public final class PrivateAccess {
             SNAPSHOT_REPLY,
             PURGE_GAP,
             NETTY_SNAPSHOT,
+            GROUP_START,
             COMMIT_NOTICE,
             QUORUM_LIMITS,
             CLIENT_CHANNEL,

@@ -1,0 +1,59 @@
+package io.filereplication.workaround;
+
+import java.io.IOException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.ProtoUtils;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Works around a race of Ratis 3.3.0 that fails the addition of a group to a running server. A leader's request to
+ * install a snapshot makes a starting group a follower, and the start then throws. The group's directory stays locked,
+ * so each further attempt fails too.
+ *
+ * <p>The fix rejects such requests until the group has started, as Ratis does for log entries. It also rejects those
+ * for a missing group, which could be added before Ratis sees the request.
+ */
+public final class StartingGroupFix extends SnapshotInterceptor {
+    private final Supplier<@Nullable RaftServer> server;
+
+    /** {@code server} returns null until the server is known; until then, all requests pass. */
+    public StartingGroupFix(Supplier<@Nullable RaftServer> server) {
+        this.server = server;
+    }
+
+    @Override
+    protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
+        RaftServer known = server.get();
+        RaftRpcRequestProto header = request.getServerRequest();
+        RaftGroupId group = ProtoUtils.toRaftGroupId(header.getRaftGroupId());
+        if (known != null && isRecipient(known, header) && !hasStarted(known, group)) {
+            call.reject(group + " is missing or still starting on " + known.getId());
+        }
+        return request;
+    }
+
+    /** An application may use its {@code Parameters}, and thus this interceptor, for another server too. */
+    private static boolean isRecipient(RaftServer server, RaftRpcRequestProto header) {
+        return server.getId().toByteString().equals(header.getReplyId())
+                && !server.getLifeCycleState().isClosingOrClosed();
+    }
+
+    /** The public state cannot tell, because a group without members stays {@code STARTING} until it gets entries. */
+    private static boolean hasStarted(RaftServer server, RaftGroupId group) {
+        RaftServer.Division division;
+        try {
+            division = server.getDivision(group);
+        } catch (IOException e) {
+            return false;
+        }
+        AtomicBoolean isComplete = new AtomicBoolean();
+        boolean isKnown = PrivateAccess.GROUP_START.use(
+                division, ratis -> isComplete.set(((AtomicBoolean) ratis.call(division, "startComplete")).get()));
+        return !isKnown || isComplete.get();
+    }
+}

@@ -1,0 +1,155 @@
+package io.filereplication.workaround;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.plugin.EmbeddedMember;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.FileChunkProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.NotificationProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto.SnapshotChunkProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.TermIndexProto;
+import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.apache.ratis.server.storage.RaftStorage;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.grpc.CallOptions;
+import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.Status;
+import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
+import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
+import org.apache.ratis.thirdparty.io.grpc.stub.ClientCalls;
+import org.apache.ratis.util.ProtoUtils;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** The test plays a leader that wants to install a snapshot on a member whose group is just being added. */
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
+class StartingGroupFixTest {
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private EmbeddedMember member;
+    private RaftPeer leader;
+    private RaftGroup group;
+
+    enum Transfer {
+        CHUNKS,
+        NOTIFICATION
+    }
+
+    @BeforeEach
+    void createGroup(@TempDir Path directory) throws IOException {
+        member = EmbeddedMember.of("n1", directory);
+        leader = EmbeddedMember.of("n2", directory).peer();
+        group = RaftGroup.valueOf(RaftGroupId.randomId(), member.peer(), leader);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void aGroupIsAddedAlthoughASnapshotArrivesDuringItsStart(Transfer transfer) throws Exception {
+        RaftProperties properties = member.properties();
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, transfer == Transfer.CHUNKS);
+        InstallSnapshotRequestProto request = request(transfer, member.peer());
+        CompletableFuture<Status.Code> duringStart = new CompletableFuture<>();
+        BaseStateMachine application = new BaseStateMachine() {
+            @Override
+            public void initialize(RaftServer server, RaftGroupId id, RaftStorage storage) throws IOException {
+                super.initialize(server, id, storage);
+                duringStart.complete(send(request));
+            }
+        };
+        try (RaftServer server = member.builder()
+                .setProperties(properties)
+                .setStateMachineRegistry(id -> application)
+                .build()
+                .asRaftServer()) {
+            server.start();
+
+            RaftClientReply added = server.groupManagement(
+                    GroupManagementRequest.newAdd(ClientId.randomId(), server.getId(), 1, group, true));
+
+            assertThat(added.isSuccess()).isTrue();
+            assertThat(duringStart).isCompletedWithValue(Status.Code.UNAVAILABLE);
+            assertThat(send(request)).as("the leader's retry").isEqualTo(Status.Code.OK);
+        }
+    }
+
+    @Test
+    void aRequestForAMissingGroupIsRejectedUnlessItIsForAnotherServer() throws Exception {
+        StartingGroupFix fix;
+        try (RaftServer server = member.builder().build().asRaftServer()) {
+            server.start();
+            fix = new StartingGroupFix(() -> server);
+
+            assertThat(rejects(fix, member.peer())).isTrue();
+            assertThat(rejects(fix, leader)).as("a server with another id").isFalse();
+        }
+        assertThat(rejects(fix, member.peer()))
+                .as("the successor of a closed server")
+                .isFalse();
+    }
+
+    private boolean rejects(StartingGroupFix fix, RaftPeer recipient) {
+        var call = new RecordedCall<>(RaftServerProtocolServiceGrpc.getInstallSnapshotMethod());
+        fix.interceptCall(call, new Metadata(), (started, headers) -> new ServerCall.Listener<>() {})
+                .onMessage(request(Transfer.NOTIFICATION, recipient));
+        return call.closed.isDone();
+    }
+
+    private InstallSnapshotRequestProto request(Transfer transfer, RaftPeer recipient) {
+        TermIndexProto position = TermIndex.valueOf(1, 10).toProto();
+        InstallSnapshotRequestProto.Builder request = InstallSnapshotRequestProto.newBuilder()
+                .setLeaderTerm(1)
+                .setServerRequest(RaftRpcRequestProto.newBuilder()
+                        .setRequestorId(leader.getId().toByteString())
+                        .setReplyId(recipient.getId().toByteString())
+                        .setRaftGroupId(ProtoUtils.toRaftGroupIdProtoBuilder(group.getGroupId())));
+        if (transfer == Transfer.CHUNKS) {
+            request.setSnapshotChunk(SnapshotChunkProto.newBuilder()
+                    .setRequestId("first")
+                    .setTermIndex(position)
+                    .addFileChunks(FileChunkProto.newBuilder().setFilename("sm/snapshot.1_10")));
+        } else {
+            request.setNotification(NotificationProto.newBuilder().setFirstAvailableTermIndex(position));
+        }
+        return request.build();
+    }
+
+    private Status.Code send(InstallSnapshotRequestProto request) {
+        ManagedChannel channel = NettyChannelBuilder.forTarget(member.peer().getAddress())
+                .usePlaintext()
+                .build();
+        try {
+            ClientCalls.blockingUnaryCall(
+                    channel,
+                    RaftServerProtocolServiceGrpc.getInstallSnapshotMethod(),
+                    CallOptions.DEFAULT.withDeadlineAfter(TIMEOUT),
+                    request);
+            return Status.Code.OK;
+        } catch (StatusRuntimeException e) {
+            return e.getStatus().getCode();
+        } finally {
+            channel.shutdownNow();
+        }
+    }
+}
