@@ -12,8 +12,10 @@ import java.util.OptionalLong;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
-import org.apache.ratis.client.api.GroupManagementApi;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -182,15 +184,18 @@ class SnapshotDownloadIT {
     void aGroupThatIsRemovedDuringADownloadLeavesNothingAndCanBeAddedAgain() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory)) {
             SnapshotMember away = downloadingMember(cluster);
-            GroupManagementApi groups =
-                    cluster.writer().client().getGroupManagementApi(away.peer().getId());
+            // A client would retry these requests, and hide the first failure.
+            RaftServer server = away.server();
+            var removal =
+                    GroupManagementRequest.newRemove(ClientId.randomId(), server.getId(), 1, cluster.id(), true, false);
+            var addition = GroupManagementRequest.newAdd(ClientId.randomId(), server.getId(), 2, cluster.group(), true);
 
-            assertThat(groups.remove(cluster.id(), true, false).isSuccess()).isTrue();
+            assertThat(server.groupManagement(removal).isSuccess()).isTrue();
 
             assertThat(away.directory()).isEmptyDirectory();
             assertThat(away.needsSnapshot(cluster.id())).isFalse();
             away.limitDownloads(OptionalLong.empty());
-            assertThat(groups.add(cluster.group()).isSuccess()).isTrue();
+            assertThat(server.groupManagement(addition).isSuccess()).isTrue();
             cluster.assertNothingLost();
         }
     }
