@@ -7,6 +7,7 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
 
@@ -31,16 +32,17 @@ public final class StartingGroupFix extends SnapshotInterceptor {
         RaftServer known = server.get();
         RaftRpcRequestProto header = request.getServerRequest();
         RaftGroupId group = ProtoUtils.toRaftGroupId(header.getRaftGroupId());
-        if (known != null && isRecipient(known, header) && !hasStarted(known, group)) {
+        if (known != null && isRecipient(known, header, call) && !hasStarted(known, group)) {
             call.reject(group + " is missing or still starting on " + known.getId());
         }
         return request;
     }
 
     /** An application may use its {@code Parameters}, and thus this interceptor, for another server too. */
-    private static boolean isRecipient(RaftServer server, RaftRpcRequestProto header) {
-        return server.getId().toByteString().equals(header.getReplyId())
-                && !server.getLifeCycleState().isClosingOrClosed();
+    private static boolean isRecipient(RaftServer server, RaftRpcRequestProto header, Call<?> call) {
+        return server.getLifeCycleState() == LifeCycle.State.RUNNING
+                && server.getId().toByteString().equals(header.getReplyId())
+                && call.isAtPort(server.getServerRpc().getInetSocketAddress().getPort());
     }
 
     /** The public state cannot tell, because a group without members stays {@code STARTING} until it gets entries. */

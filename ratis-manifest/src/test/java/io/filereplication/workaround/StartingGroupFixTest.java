@@ -27,7 +27,10 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.grpc.Attributes;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import org.apache.ratis.thirdparty.io.grpc.Grpc;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
@@ -35,6 +38,7 @@ import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.ClientCalls;
+import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.ProtoUtils;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -47,6 +51,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
 class StartingGroupFixTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final long LEADER_TERM = 1_000;
 
     private EmbeddedMember member;
     private RaftPeer leader;
@@ -91,27 +96,58 @@ class StartingGroupFixTest {
             assertThat(added.isSuccess()).isTrue();
             assertThat(duringStart).isCompletedWithValue(Status.Code.UNAVAILABLE);
             assertThat(send(request)).as("the leader's retry").isEqualTo(Status.Code.OK);
+            assertFollowsLeader(server);
+        }
+    }
+
+    @Test
+    void aGroupWithoutMembersAcceptsASnapshot() throws Exception {
+        try (RaftServer server =
+                member.builder(RaftGroup.valueOf(group.getGroupId())).build().asRaftServer()) {
+            server.start();
+
+            assertThat(send(request(Transfer.CHUNKS, member.peer()))).isEqualTo(Status.Code.OK);
+            assertFollowsLeader(server);
         }
     }
 
     @Test
     void aRequestForAMissingGroupIsRejectedUnlessItIsForAnotherServer() throws Exception {
+        RaftPeer self = member.peer();
+        RaftPeer otherId = RaftPeer.newBuilder(self).setId("other").build();
+        RaftPeer otherPort =
+                RaftPeer.newBuilder(self).setAddress(leader.getAddress()).build();
         StartingGroupFix fix;
         try (RaftServer server = member.builder().build().asRaftServer()) {
-            server.start();
             fix = new StartingGroupFix(() -> server);
+            assertThat(rejects(fix, self))
+                    .as("the successor of a server that never ran")
+                    .isFalse();
+            server.start();
 
-            assertThat(rejects(fix, member.peer())).isTrue();
-            assertThat(rejects(fix, leader)).as("a server with another id").isFalse();
+            assertThat(rejects(fix, self)).isTrue();
+            assertThat(rejects(fix, otherId)).isFalse();
+            assertThat(rejects(fix, otherPort)).isFalse();
         }
-        assertThat(rejects(fix, member.peer()))
-                .as("the successor of a closed server")
-                .isFalse();
+        assertThat(rejects(fix, self)).as("the successor of a closed server").isFalse();
+    }
+
+    private void assertFollowsLeader(RaftServer server) throws IOException {
+        assertThat(server.getDivision(group.getGroupId()).getInfo().getCurrentTerm())
+                .isEqualTo(LEADER_TERM);
     }
 
     private boolean rejects(StartingGroupFix fix, RaftPeer recipient) {
         var call = new RecordedCall<>(RaftServerProtocolServiceGrpc.getInstallSnapshotMethod());
-        fix.interceptCall(call, new Metadata(), (started, headers) -> new ServerCall.Listener<>() {})
+        var atRecipient = new SimpleForwardingServerCall<>(call) {
+            @Override
+            public Attributes getAttributes() {
+                return Attributes.newBuilder()
+                        .set(Grpc.TRANSPORT_ATTR_LOCAL_ADDR, NetUtils.createSocketAddr(recipient.getAddress()))
+                        .build();
+            }
+        };
+        fix.interceptCall(atRecipient, new Metadata(), (started, headers) -> new ServerCall.Listener<>() {})
                 .onMessage(request(Transfer.NOTIFICATION, recipient));
         return call.closed.isDone();
     }
@@ -119,7 +155,7 @@ class StartingGroupFixTest {
     private InstallSnapshotRequestProto request(Transfer transfer, RaftPeer recipient) {
         TermIndexProto position = TermIndex.valueOf(1, 10).toProto();
         InstallSnapshotRequestProto.Builder request = InstallSnapshotRequestProto.newBuilder()
-                .setLeaderTerm(1)
+                .setLeaderTerm(LEADER_TERM)
                 .setServerRequest(RaftRpcRequestProto.newBuilder()
                         .setRequestorId(leader.getId().toByteString())
                         .setReplyId(recipient.getId().toByteString())
