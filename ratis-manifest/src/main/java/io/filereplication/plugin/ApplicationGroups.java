@@ -128,8 +128,14 @@ final class ApplicationGroups implements StateMachine.Registry {
         if (server != null) {
             Set<RaftGroupId> removed = new HashSet<>(withFiles);
             server.getGroupIds().forEach(removed::remove);
+            // If a starting group is removed, Ratis 3.3.0 forgets it, but keeps its directory locked.
+            removed.removeIf(this::isFileGroupStarting);
             removed.forEach(this::stop);
         }
+    }
+
+    private boolean isFileGroupStarting(RaftGroupId id) {
+        return table.beside(GroupBeside.idOf(id)).map(GroupBeside::isAdding).orElse(false);
     }
 
     private void stop(RaftGroupId id) {

@@ -97,6 +97,7 @@ final class GroupBeside {
     /** True while the elections of this node are paused. Only {@link #step} uses this field. */
     private volatile boolean isPaused;
 
+    private volatile boolean isAdding;
     private volatile boolean isEstablished;
     private volatile boolean isInvited;
     private volatile boolean isBootstrapAllowed;
@@ -237,6 +238,11 @@ final class GroupBeside {
     /** Returns true if this process has found the file group on another member, and had no log of its own. */
     boolean isEstablished() {
         return isEstablished;
+    }
+
+    /** Returns true while the server creates and starts the file group. */
+    boolean isAdding() {
+        return isAdding;
     }
 
     /** Call this when a member of the file group wants to add this node. */
@@ -498,8 +504,14 @@ final class GroupBeside {
                     .getRoot();
             Files.createDirectory(own.toPath().resolveSibling(id.getUuid().toString()));
         }
-        requireSuccess(server.groupManagement(GroupManagementRequest.newAdd(
-                ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false)));
+        GroupManagementRequest request = GroupManagementRequest.newAdd(
+                ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false);
+        isAdding = true;
+        try {
+            requireSuccess(server.groupManagement(request));
+        } finally {
+            isAdding = false;
+        }
     }
 
     private void follow(RaftServer server, List<RaftPeer> members) throws IOException {

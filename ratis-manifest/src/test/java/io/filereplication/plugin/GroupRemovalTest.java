@@ -19,6 +19,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
@@ -170,6 +171,36 @@ class GroupRemovalTest {
         add(server, group);
 
         assertHasFiles(server, "a");
+    }
+
+    /** A large manifest takes seconds to load. */
+    @Test
+    @Tag("slow")
+    void theApplicationsGroupMayBeRemovedWhileTheFileGroupStarts() throws Exception {
+        FileReplicationServer server = member.builder(group).build();
+        servers.add(server);
+        GroupTable table = server.plugin().groups();
+        CompletableFuture<Void> starting = new CompletableFuture<>();
+        CompletableFuture<Void> polled = new CompletableFuture<>();
+        CompletableFuture<Void> delayedStart = table.find(ofFiles)
+                .stateMachine()
+                .getServer()
+                .thenRun(() -> {
+                    starting.complete(null);
+                    assertThat(polled).succeedsWithin(TIMEOUT);
+                });
+        server.start();
+        assertThat(starting).succeedsWithin(TIMEOUT);
+
+        removeAndDelete(server, id);
+        // The only worker of this scheduler polls for removed groups every second.
+        table.scheduler.executeAfter(Duration.ofSeconds(2), () -> polled.complete(null));
+        assertThat(delayedStart).succeedsWithin(TIMEOUT);
+
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThat(server.server().getGroupIds()).isEmpty());
+        add(server, group);
+        assertHasFiles(server, "new");
     }
 
     /** The server starts with a stand-in for the file group, which locks the directory until it is closed. */
