@@ -169,7 +169,9 @@ class InstalledSnapshotFixTest {
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(1_000, TimeUnit.MILLISECONDS));
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(directory.resolve(self.getId().toString()).toFile()));
+        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
         GrpcConfigKeys.Server.setPort(properties, port(self.getAddress()));
+        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
         NettyConfigKeys.DataStream.setPort(properties, port(self.getDataStreamAddress()));
         Parameters parameters = new Parameters();
         FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()

@@ -261,7 +261,9 @@ class ServingThreadsTest {
         RaftProperties properties = new RaftProperties();
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
         RaftServerConfigKeys.setStorageDir(properties, List.of(directory.toFile()));
+        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
         GrpcConfigKeys.Server.setPort(properties, port(peer.getAddress()));
+        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
         NettyConfigKeys.DataStream.setPort(properties, port(peer.getDataStreamAddress()));
         Parameters parameters = new Parameters();
         RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, request -> {

@@ -503,7 +503,9 @@ class DataStreamTransportTest {
         RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY);
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(directory.toFile().getAbsoluteFile()));
+        GrpcConfigKeys.Server.setHost(properties, "127.0.0.1");
         GrpcConfigKeys.Server.setPort(properties, port(peer.getAddress()));
+        NettyConfigKeys.DataStream.setHost(properties, "127.0.0.1");
         NettyConfigKeys.DataStream.setPort(properties, port(peer.getDataStreamAddress()));
         Parameters parameters = new Parameters();
         RaftServerConfigKeys.DataStream.setServerApiResolver(parameters, request -> responses);

@@ -14,8 +14,13 @@ import org.jspecify.annotations.Nullable;
  * a port before the server listens. Each process owns blocks of ports, so tests can run in several processes.
  */
 public final class FreePorts {
-    private static final int FIRST = 20_000;
-    private static final int BLOCKS = 120;
+    /**
+     * Above the fixed ports of the stored clusters and of the distribution's training run. Those use other loopback
+     * addresses, but would still collide with a server that listens on all addresses.
+     */
+    private static final int FIRST = 22_500;
+
+    private static final int BLOCKS = 100;
     private static final int BLOCK = 100;
 
     /** Sockets on the first port of each block that this process owns. They stay open until the process ends. */
