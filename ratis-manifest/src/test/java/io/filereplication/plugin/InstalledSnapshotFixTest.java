@@ -256,7 +256,8 @@ class InstalledSnapshotFixTest {
     }
 
     private ManagedChannel channel(RaftServer to) {
-        ManagedChannel channel = NettyChannelBuilder.forTarget(to.getPeer().getAddress())
+        ManagedChannel channel = NettyChannelBuilder.forAddress(
+                        "127.0.0.1", port(to.getPeer().getAddress()))
                 .usePlaintext()
                 .build();
         opened.add(channel::shutdownNow);
