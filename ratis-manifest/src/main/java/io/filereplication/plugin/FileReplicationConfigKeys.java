@@ -39,14 +39,37 @@ public interface FileReplicationConfigKeys {
 
     /**
      * Sets the keys of Ratis whose defaults do not suit a long-running server, unless they are set already: longer
-     * election timeouts, faster retries, automatic snapshots, and a purged log with a small cache. "Settings" in
+     * election timeouts, faster retries, fewer repeated warnings, and a smaller cache of the log. "Settings" in
      * docs/reference.md lists the values. Call this after your own settings.
      *
-     * <p>The keys apply to all groups of the server. If your state machine takes snapshots, it must also be able to
-     * install one, because the log is purged even while a member is down.
+     * <p>The keys apply to all groups of the server, and suit any state machine, because none of them changes when
+     * Ratis takes a snapshot or purges a log. A file group takes its own snapshots and purges its own log.
+     */
+    static void applyRecommendedExceptSnapshots(RaftProperties properties) {
+        RecommendedSettings.applyTimingAndCache(properties);
+    }
+
+    /**
+     * Calls {@link #applyRecommendedExceptSnapshots}, and also makes Ratis take snapshots of <em>all</em> state
+     * machines of the server and purge their logs, even while a member is down. Keys that are set keep their values.
+     *
+     * <p>A new or returning member then gets a snapshot instead of the log. If your state machine takes snapshots,
+     * your program needs all of the following. Ratis's example state machines lack the first two.
+     *
+     * <ul>
+     *   <li>{@code pause()} takes the state machine's life cycle to {@code PAUSED}. Otherwise Ratis closes your group
+     *       on the member that gets the snapshot.
+     *   <li>{@code reinitialize()} finds the new snapshot, loads it, and takes the life cycle back to {@code RUNNING}.
+     *       {@code SimpleStateMachineStorage} finds it only with {@code loadLatestSnapshot()}.
+     *   <li>The snapshot's files hold the complete state. If {@code raft.server.log.appender.install.snapshot.enabled}
+     *       is false, {@code notifyInstallSnapshotFromLeader} fetches the state instead.
+     *   <li>Your program deletes old snapshots, or sets {@code raft.server.snapshot.retention.file.num}. By default,
+     *       Ratis keeps all of them, and this method does not set that key.
+     * </ul>
      */
     static void applyRecommended(RaftProperties properties) {
-        RecommendedSettings.applyTo(properties);
+        applyRecommendedExceptSnapshots(properties);
+        RecommendedSettings.applySnapshotsAndPurges(properties);
     }
 
     /** Lets a node listen beyond loopback without mutual TLS. By default, such a node uses TLS from the secret. */

@@ -12,7 +12,8 @@ public final class RecommendedSettings {
 
     private RecommendedSettings() {}
 
-    public static void applyTo(RaftProperties settings) {
+    /** Applies the settings that need nothing from a state machine. */
+    public static void applyTimingAndCache(RaftProperties settings) {
         // By default, Ratis starts an election after 150 ms of silence, which is shorter than a pause of a busy
         // machine.
         if (Stream.of(
@@ -29,6 +30,12 @@ public final class RecommendedSettings {
         settings.setIfUnset(RaftServerConfigKeys.Log.Appender.RETRY_POLICY_KEY, "1ms,10, 1s,1000000000");
         // By default, Ratis reports every 5 s that a member is unreachable.
         settings.setIfUnset(GrpcConfigKeys.Server.LOG_MESSAGE_BATCH_DURATION_KEY, "1min");
+        // By default, Ratis keeps 200 MB of the log in the heap.
+        settings.setIfUnset(RaftServerConfigKeys.Log.SEGMENT_CACHE_NUM_MAX_KEY, "2");
+    }
+
+    /** Applies the settings that bound the log. Each state machine must then be able to install its snapshots. */
+    public static void applySnapshotsAndPurges(RaftProperties settings) {
         // By default, Ratis takes no snapshots and never purges the log. Each entry that is not purged needs heap.
         settings.setIfUnset(RaftServerConfigKeys.Snapshot.AUTO_TRIGGER_ENABLED_KEY, "true");
         settings.setIfUnset(RaftServerConfigKeys.Snapshot.AUTO_TRIGGER_THRESHOLD_KEY, SNAPSHOT_ENTRIES);
@@ -38,8 +45,7 @@ public final class RecommendedSettings {
         settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_UPTO_SNAPSHOT_INDEX_KEY, "true");
         // Ratis's default of 1,024 entries can be 4 GB.
         settings.setIfUnset(RaftServerConfigKeys.Log.PURGE_GAP_KEY, "1");
-        // By default, Ratis keeps 200 MB of the log in the heap.
+        // Ratis purges and evicts only complete segments, which have 32 MB by default.
         settings.setIfUnset(RaftServerConfigKeys.Log.SEGMENT_SIZE_MAX_KEY, "8MB");
-        settings.setIfUnset(RaftServerConfigKeys.Log.SEGMENT_CACHE_NUM_MAX_KEY, "2");
     }
 }

@@ -91,6 +91,23 @@ class FileReplicationConfigKeysTest {
                 .isGreaterThan(RaftServerConfigKeys.Rpc.timeoutMax(own));
     }
 
+    @Test
+    void theSettingsForAnyStateMachineLeaveSnapshotsAndPurgesAlone() {
+        List<String> keys = new ArrayList<>();
+
+        FileReplicationConfigKeys.applyRecommendedExceptSnapshots(new RaftProperties() {
+            @Override
+            public void set(String key, String value) {
+                keys.add(key);
+            }
+        });
+
+        assertThat(keys)
+                .contains(RaftServerConfigKeys.Log.SEGMENT_CACHE_NUM_MAX_KEY)
+                .contains(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY)
+                .noneMatch(key -> key.matches(".*(snapshot|purge|segment.size).*"));
+    }
+
     @ParameterizedTest
     @MethodSource("settings")
     void whatIsSetIsReadAndNothingElseIsTheDefault(Setting setting) throws Exception {
