@@ -59,7 +59,12 @@ public interface FileReplication {
     /** Like {@link #put(FilePath, Path, Attributes)}, but runs on a worker. */
     CompletableFuture<FileEntry> putAsync(FilePath path, Path source, Attributes attributes);
 
-    /** Deletes the file at {@code path} on every node. Blocks. Returns true if a file was registered. */
+    /**
+     * Deletes the file at {@code path} on every node, even while others keep writing it. Blocks.
+     *
+     * @return true if a file was registered. If other writes overtake the delete three times, and this node then skips
+     *     its log entry by installing a snapshot, the result is true in any case
+     */
     boolean delete(FilePath path) throws IOException, StorageException, InterruptedException;
 
     /** Like {@link #delete}, but does not block. */
@@ -130,6 +135,7 @@ public interface FileReplication {
     /**
      * Returns up to {@code limit} entries of this node's manifest whose paths begin with {@code prefix} and come after
      * {@code after} (null: from the start). The entries are those of one log index, in the order of the paths' UTF-8 bytes.
+     * The limit has no maximum, so a shorter result is complete.
      */
     List<FileEntry> list(String prefix, @Nullable FilePath after, int limit);
 

@@ -35,8 +35,9 @@ public interface ManifestView {
     long appliedIndex();
 
     /**
-     * Returns at most {@code limit} entries after the path {@code after}, in path order. Null starts at the first entry, and an
-     * empty page is the end. An entry that exists during the whole iteration is never skipped.
+     * Returns at most {@code limit} entries after the path {@code after}, in path order. Null starts at the first entry.
+     * Any page may be shorter than the limit, so only an empty page is the end. An entry that exists during the whole
+     * iteration is never skipped.
      */
     List<FileEntry> page(@Nullable FilePath after, int limit);
 

@@ -37,6 +37,7 @@ import io.filereplication.write.ChangeDraft;
 import io.filereplication.write.PutSource;
 import io.filereplication.write.Writer;
 import io.filereplication.write.WriterSettings;
+import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.Channels;
@@ -217,7 +218,11 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public boolean delete(FilePath path) throws IOException, StorageException, InterruptedException {
-        for (FileEntry present = get(path); present != null; present = get(path)) {
+        int conflicts = 0;
+        for (FileEntry present = get(path); present != null; present = get(path), conflicts++) {
+            if (conflicts == Writes.MAX_DELETE_CONFLICTS) {
+                return deleteUnconditionally(path);
+            }
             try (FileChange change = change()) {
                 var unused = change.delete(path).expect(path, present).commit();
                 return true;
@@ -228,6 +233,14 @@ public class InMemoryFileReplication implements FileReplication {
             }
         }
         return false;
+    }
+
+    private boolean deleteUnconditionally(FilePath path) throws IOException {
+        try (InMemoryChange change = new InMemoryChange()) {
+            change.delete(path);
+            var unused = change.commit();
+            return !change.before.isEmpty();
+        }
     }
 
     @Override
@@ -258,12 +271,12 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public List<FileEntry> list(String prefix, @Nullable FilePath after, int limit) {
-        return manifest.page(prefix, after, limit);
+        return manifest.list(prefix, "", after == null ? "" : after.value(), limit);
     }
 
     @Override
     public List<FileEntry> list(String prefix, String delimiter, String after, int limit) {
-        return manifest.page(prefix, delimiter, after, limit);
+        return manifest.list(prefix, delimiter, after, limit);
     }
 
     @Override
@@ -480,9 +493,8 @@ public class InMemoryFileReplication implements FileReplication {
         }
     }
 
-    private List<FileEntry> apply(ChangeDraft draft, Change change, Map<FilePath, Content> puts)
+    private List<FileEntry> apply(InMemoryChange draft, Change change, Map<FilePath, Content> puts)
             throws ChangeRefusedException {
-        List<FileEntry> before;
         List<FileEntry> entries;
         Map<CompletableFuture<FileEntry>, FileEntry> arrived = new LinkedHashMap<>();
         synchronized (this) {
@@ -491,11 +503,11 @@ public class InMemoryFileReplication implements FileReplication {
             if (outcome != Outcome.DONE) {
                 throw draft.rejection(outcome, present, manifest);
             }
-            before = List.copyOf(present.values());
+            draft.before = List.copyOf(present.values());
             entries = change.puts().stream()
                     .map(put -> Objects.requireNonNull(manifest.get(put.path())))
                     .toList();
-            Switched effect = switchContents(before, entries, puts);
+            Switched effect = switchContents(draft.before, entries, puts);
             if (announcements != null) {
                 announcements.switched(effect);
             }
@@ -566,6 +578,8 @@ public class InMemoryFileReplication implements FileReplication {
 
     private final class InMemoryChange extends ChangeDraft {
         private final Map<FilePath, Content> puts = new LinkedHashMap<>();
+        /** The entries that the paths of this change had directly before its commit. */
+        private List<FileEntry> before = List.of();
 
         private FileChange add(FilePath path, Content content, Instant createdAt, Attributes attributes) {
             recordPut(path, content.digests().whole(), content.bytes().size(), createdAt, attributes);

@@ -108,12 +108,12 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public List<FileEntry> list(String prefix, @Nullable FilePath after, int limit) {
-        return node.manifest().page(prefix, after, limit);
+        return node.manifest().list(prefix, "", after == null ? "" : after.value(), limit);
     }
 
     @Override
     public List<FileEntry> list(String prefix, String delimiter, String after, int limit) {
-        return node.manifest().page(prefix, delimiter, after, limit);
+        return node.manifest().list(prefix, delimiter, after, limit);
     }
 
     @Override

@@ -15,6 +15,7 @@ import java.io.InputStream;
 import java.io.OutputStream;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
@@ -173,6 +174,18 @@ public final class Manifest implements ManifestView {
         return effects != null && effects.index() == index ? effects.present() : null;
     }
 
+    /**
+     * Returns true if the change at {@code place} in the log entry at {@code index} was done, but left all its paths as
+     * they were. Only a {@linkplain #watchSession watch} of that log entry gets this result, and every other call false.
+     */
+    @Internal
+    public boolean wasRedundant(long index, int place) {
+        ManifestState.Effects effects = watching;
+        return effects != null
+                && effects.index() == index
+                && effects.redundant().get(place);
+    }
+
     /** Like {@link #apply(long, ByteString)}. Reads the remaining bytes of the buffer, and does not change its position. */
     public ApplyOutcome apply(long index, ByteBuffer entry) {
         return apply(index, UnsafeByteOperations.unsafeWrap(entry.duplicate()));
@@ -201,7 +214,11 @@ public final class Manifest implements ManifestView {
             return new ApplyOutcome.Applied(reply(target, writer), List.of());
         }
         ManifestState.Effects effects = new ManifestState.Effects(
-                index, new ArrayList<>(), new ArrayList<>(), isWatched(writer) ? new ArrayList<>() : null);
+                index,
+                new ArrayList<>(),
+                new ArrayList<>(),
+                isWatched(writer) ? new ArrayList<>() : null,
+                new BitSet());
         if (entry != null && writer != null && entry.getFormat() >= 1 && entry.getFormat() <= target.enabledFormat()) {
             midChange = LogEntries.hasSeveralPaths(entry);
             Session session = target.apply(index, writer, entry, effects) ? target.session(writer) : null;
@@ -487,10 +504,11 @@ public final class Manifest implements ManifestView {
         return state.appliedIndex();
     }
 
+    /** {@inheritDoc} A page has at most {@value #MAX_PAGE} entries. */
     @Override
     public List<FileEntry> page(@Nullable FilePath after, int limit) {
         Map<FilePath, FileEntry> rest = after == null ? state.entries : state.entries.tailMap(after, false);
-        int size = pageSize(limit);
+        int size = Math.min(requirePositive(limit), MAX_PAGE);
         List<FileEntry> page = new ArrayList<>(Math.min(size, 256));
         // No stream, because the size of a part of a skip list is computed by a scan.
         for (Iterator<FileEntry> each = rest.values().iterator(); page.size() < size && each.hasNext(); ) {
@@ -499,11 +517,11 @@ public final class Manifest implements ManifestView {
         return page;
     }
 
-    private static int pageSize(int limit) {
+    private static int requirePositive(int limit) {
         if (limit < 1) {
             throw new IllegalArgumentException("A page cannot have " + limit + " entries: ask for at least 1");
         }
-        return Math.min(limit, MAX_PAGE);
+        return limit;
     }
 
     /** Like {@link #get}, but if the result shows a change, then every later read shows all of that change. */
@@ -523,11 +541,19 @@ public final class Manifest implements ManifestView {
         return page(prefix, "", after == null ? "" : after.value(), limit);
     }
 
-    /** Returns a page with one entry for each directory; see {@link io.filereplication.FileReplication#list(String, String, String, int)}. */
+    /**
+     * Like {@link io.filereplication.FileReplication#list(String, String, String, int)}, but returns at most
+     * {@value #MAX_PAGE} entries.
+     */
     public List<FileEntry> page(String prefix, String delimiter, String after, int limit) {
-        int size = pageSize(limit);
+        return list(prefix, delimiter, after, Math.min(limit, MAX_PAGE));
+    }
+
+    /** Implements {@link io.filereplication.FileReplication#list(String, String, String, int)}. */
+    @Internal
+    public List<FileEntry> list(String prefix, String delimiter, String after, int limit) {
         try (ManifestCursor cursor = new ManifestCursor(state)) {
-            return cursor.page(prefix, delimiter, after, size);
+            return cursor.page(prefix, delimiter, after, requirePositive(limit));
         }
     }
 

@@ -10,6 +10,7 @@ import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.manifest.proto.ManifestProtocol.OpenProto;
 import io.filereplication.store.RecentPaths;
 import java.util.ArrayList;
+import java.util.BitSet;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -156,12 +157,14 @@ final class ManifestState {
      * @param changes the changes that took effect, in order
      * @param application the application's bytes of each change that took effect
      * @param present for each change, the entries of its paths directly after it; null if nobody needs them
+     * @param redundant the places of the changes that were done without an edit
      */
     record Effects(
             long index,
             List<Applied> changes,
             List<ByteString> application,
-            @Nullable List<Map<FilePath, FileEntry>> present) {}
+            @Nullable List<Map<FilePath, FileEntry>> present,
+            BitSet redundant) {}
 
     private boolean open(long index, NodeId node, OpenProto open) {
         Session replaced = sessions.get(node);
@@ -199,6 +202,7 @@ final class ManifestState {
                     write(index, edit);
                 }
                 effects.changes().add(new Applied(new Lsn(index, ordinal), planned));
+                effects.redundant().set(outcomes.size(), planned.isEmpty());
                 if (!change.getApplication().isEmpty()) {
                     effects.application().add(change.getApplication());
                 }

@@ -86,6 +86,8 @@ final class LocalCommit {
     final Set<FilePath> unawaited = new HashSet<>();
     /** True if the hold requests have a lower priority than those of other changes. */
     boolean isPartOfTree;
+    /** See {@link ChangeResult#isRedundant}. Set before {@link #result} succeeds. */
+    boolean isRedundant;
 
     private final LocalNode node;
     private final Combiner combiner;
@@ -338,6 +340,7 @@ final class LocalCommit {
     /** An expired change is not repeated if it {@code isAbandoned}, because {@link OutcomeUnknownException#later} reports that it had no effect. */
     private void onDecided(ChangeResult decision, boolean isAbandoned) {
         if (decision.outcome() == Outcome.DONE) {
+            isRedundant = decision.isRedundant();
             onRegistered(decision);
         } else if (decision.outcome() == Outcome.EXPIRED && !isAbandoned) {
             // On a worker, because it may block. The present round waits for this attempt; see ExpiredChanges.

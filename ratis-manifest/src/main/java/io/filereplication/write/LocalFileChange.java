@@ -320,6 +320,11 @@ final class LocalFileChange extends ChangeDraft {
         return commit.result;
     }
 
+    /** See {@link LocalCommit#isRedundant}. */
+    boolean isRedundant() {
+        return commit.isRedundant;
+    }
+
     /** See {@link LocalCommit#result}. */
     CompletableFuture<List<FileEntry>> result() {
         return commit.result;

@@ -648,11 +648,12 @@ public final class Writer implements AutoCloseable {
             }
             Lsn at = new Lsn(index, ordinal);
             ChangeResult result = change == null
-                    ? new ChangeResult(Outcome.DONE, at, Map.of())
+                    ? new ChangeResult(Outcome.DONE, at, Map.of(), false)
                     : new ChangeResult(
                             Outcome.ofCode(outcomes.byteAt(place)),
                             at,
-                            afterEach == null ? entriesOf(change, manifest) : afterEach.get(place));
+                            afterEach == null ? entriesOf(change, manifest) : afterEach.get(place),
+                            manifest.wasRedundant(index, place));
             place += change == null ? 0 : 1;
             ordinal += change == null ? 0 : call.operations();
             results.add(() -> call.decide(result));

@@ -21,6 +21,9 @@ import java.util.function.Supplier;
 
 /** The calls of {@link FileReplication} that change files, on a real node. Each makes a {@link LocalFileChange}. Thread-safe. */
 public abstract class Writes implements FileReplication, AutoCloseable {
+    /** After this many conflicts, a delete expects no version, so that the writers of its path cannot starve it. */
+    public static final int MAX_DELETE_CONFLICTS = 3;
+
     protected final LocalNode node;
     protected final Supplier<CompletableFuture<Void>> barrier;
     private final Combiner combiner;
@@ -168,27 +171,33 @@ public abstract class Writes implements FileReplication, AutoCloseable {
         CompletableFuture<Void> seen =
                 node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get();
         CompletableFuture<Boolean> done = new CompletableFuture<>();
-        var unused = seen.thenComposeAsync(current -> deletePresent(path, done), node.scheduler()::executeSoon)
+        var unused = seen.thenComposeAsync(current -> deletePresent(path, 0, done), node.scheduler()::executeSoon)
                 .handle((was, failure) -> failure == null ? done.complete(was) : done.completeExceptionally(failure));
         pending.track("the delete of " + path, done);
         return node.handOver(done);
     }
 
-    /** Deletes exactly the entry that is registered now. If two deletes run at the same time, one of them returns false. */
-    private CompletableFuture<Boolean> deletePresent(FilePath path, CompletableFuture<?> call) {
+    /**
+     * If two deletes run at the same time, one of them returns false. The first attempts expect the registered entry,
+     * because their outcome tells the result even if this node skips the log entry with a snapshot.
+     */
+    private CompletableFuture<Boolean> deletePresent(FilePath path, int conflicts, CompletableFuture<?> call) {
         FileEntry present = node.manifest().get(path);
         if (present == null) {
             return CompletableFuture.completedFuture(false);
         }
         try (LocalFileChange change = begin()) {
-            change.delete(path).expect(path, present);
+            change.delete(path);
+            if (conflicts < MAX_DELETE_CONFLICTS) {
+                change.expect(path, present);
+            }
             var unused = call.whenComplete((was, failure) -> change.result().cancel(false));
             return change.submit(null)
-                    .thenApply(none -> true)
+                    .thenApply(none -> !change.isRedundant())
                     .exceptionallyComposeAsync(
                             failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
                                             && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
-                                    ? deletePresent(path, call)
+                                    ? deletePresent(path, conflicts + 1, call)
                                     : CompletableFuture.failedFuture(failure),
                             node.scheduler()::executeSoon);
         }

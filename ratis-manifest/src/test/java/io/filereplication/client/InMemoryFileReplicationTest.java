@@ -2,25 +2,31 @@ package io.filereplication.client;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import com.google.common.jimfs.Configuration;
 import com.google.common.jimfs.Jimfs;
 import io.filereplication.Attributes;
+import io.filereplication.FileChange;
+import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
 import io.filereplication.StorageException;
+import io.filereplication.manifest.Manifest;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Files in memory behave like those of a node. */
 class InMemoryFileReplicationTest extends FileReplicationContract {
@@ -40,6 +46,43 @@ class InMemoryFileReplicationTest extends FileReplicationContract {
     @Override
     FileReplication files() {
         return files;
+    }
+
+    @Test
+    void aListingMayBeLongerThanAPageOfTheManifest() throws Exception {
+        FileEntry source = put("many/source", "");
+        try (FileChange change = files.change()) {
+            for (int i = 0; i < Manifest.MAX_PAGE; i++) {
+                change.copy(source, FilePath.of("many/" + i), Attributes.NONE);
+            }
+            change.commit();
+        }
+
+        assertThat(files.list("many/", null, 100_000).size()).isEqualTo(Manifest.MAX_PAGE + 1);
+        assertThat(files.list("many/", "/", "", 100_000).size()).isEqualTo(Manifest.MAX_PAGE + 1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aDeleteEndsAlthoughAWriteOvertakesEachAttempt(boolean isDeletedFirst) throws Exception {
+        FilePath hot = FilePath.of("hot");
+        AtomicInteger reads = new AtomicInteger();
+        FileReplication contended = new InMemoryFileReplication() {
+            @Override
+            public FileEntry get(FilePath path) {
+                FileEntry read = super.get(path);
+                int count = reads.incrementAndGet();
+                assertThat(count).isLessThan(10);
+                assertDoesNotThrow(() -> isDeletedFirst && count == 4
+                        ? change().delete(hot).commit()
+                        : put(hot, Files.writeString(outside.resolve("hot"), "" + count), Attributes.NONE));
+                return read;
+            }
+        };
+        contended.put(hot, Files.createFile(outside.resolve("hot")), Attributes.NONE);
+
+        assertThat(contended.delete(hot)).isEqualTo(!isDeletedFirst);
+        assertThat(contended.list("", null, 1)).isEmpty();
     }
 
     /** This file system has no POSIX attributes and no file channels of directories, and has the names of Windows. */
