@@ -20,12 +20,18 @@ import java.time.Duration;
  * is logged and retried. The delay counts in the node's {@code stale_seconds}, and a failure that lasts for 10 s is the
  * problem {@link Problem.Code#VIEWS_STALLED}.
  *
+ * <p><b>A full disk</b> is the one exception, because the last view keeps the space of deleted files. The node gives up
+ * that view if it has a leader, and all missing files then fit. Readers wait for the next view. To let the open leases
+ * end, the node withholds new ones for at most 10 s. If a lease stays open, the last view serves again, and the problem
+ * names the cause. Files that stay open or mapped after their lease keep their space, so close them when views stall.
+ * Only on Linux does the node see such files, and keep the last view.
+ *
  * <p>Views do not survive a restart, and the node makes the first one only after it has reached a leader.
  *
  * <p><b>Costs:</b> the node keeps up to four directories for reuse, named {@code spare-NUMBER}, in which it links only
- * the changed files. Without a spare, the next view links every file. After the first view, the node spends at most a
- * quarter of the time on the views of each prefix. The last view keeps the space of deleted files, so if a new file of
- * the prefix does not fit on the disk, delete that file or close the views.
+ * the changed files. Without a spare, the next view links every file. A full disk drops the spares. After each view but
+ * the first, the node rests three times as long as the view took, up to 10 s. While no reader waits, a prefix therefore
+ * takes about a quarter of a processor at most. A reader waits for at most one second of rest.
  *
  * <p>Thread-safe.
  */
@@ -34,10 +40,11 @@ public interface FollowedViews extends AutoCloseable {
     int MAX_VIEWS = 64;
 
     /**
-     * Returns a lease of the newest view. Waits only while there is no view yet; otherwise it does no I/O. The view may still lack a change
-     * that has just been committed: {@link #acquireCurrent} waits for it.
+     * Returns a lease of the newest view. Waits only for the first view, and while the node gives up the last view on a
+     * full disk. Does no I/O. The view may still lack a change that has just been committed: {@link #acquireCurrent}
+     * waits for it.
      *
-     * @throws StorageException if there is no view yet. The kind is {@link StorageException.Kind#BUSY} after {@code timeout}, and the message
+     * @throws StorageException if there is no view. The kind is {@link StorageException.Kind#BUSY} after {@code timeout}, and the message
      *     names the obstacle. A failure of the disk and a closed node are reported at once. The kind is {@link StorageException.Kind#NO_LINKS} if the
      *     view is empty only because the directory can have no links to the files
      * @throws IllegalStateException after {@link #close}

@@ -31,7 +31,6 @@ import io.filereplication.write.Writes;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -70,9 +69,9 @@ public final class LocalFileReplication extends Writes {
         this.trash = trash;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
         this.followers = new ViewFollowers(
+                new ViewFollowers.Node(node.manifest(), node.files(), node.puller()),
                 node.callbacks(),
                 node.scheduler(),
-                directory -> node.files().link(List.of(), directory, new HashSet<>()),
                 this::currentIndex,
                 log);
         node.manifest().addListener(followers);

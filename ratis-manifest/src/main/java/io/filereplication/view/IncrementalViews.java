@@ -136,7 +136,10 @@ public final class IncrementalViews implements ViewFollowers.Source {
     public @Nullable View make(ViewFollowers.NextView next, @Nullable View shown) throws StorageException, IOException {
         View changed = pending.poll(null, this::readChanges);
         if (changed == null) {
-            throw new StorageException(StorageException.Kind.BUSY, pending.obstacle());
+            StorageException cause = pending.lacksSpace()
+                    ? new StorageException(StorageException.Kind.NO_ROOM, pending.obstacle())
+                    : null;
+            throw new StorageException(StorageException.Kind.BUSY, pending.obstacle(), cause);
         }
         try (pending) {
             Made before = newest;
@@ -152,7 +155,7 @@ public final class IncrementalViews implements ViewFollowers.Source {
             View view = new View(index, List.of(sorted), changed.excluded());
             newest = new Made(directory, view);
             if (before == null) {
-                createSpare(directory); // so that even the first change links no unchanged file
+                tryCreateSpare(directory); // so that even the first change links no unchanged file
             }
             return view;
         }
@@ -216,6 +219,14 @@ public final class IncrementalViews implements ViewFollowers.Source {
 
     private List<Path> spares() {
         return trees.keySet().stream().filter(PrivateViews::isSpare).toList();
+    }
+
+    private void tryCreateSpare(Path view) {
+        try {
+            createSpare(view);
+        } catch (StorageException e) {
+            // The view may have taken the last space, and must not fail for the sake of a spare.
+        }
     }
 
     /** Creates an empty spare, which lacks every file. */

@@ -2,6 +2,9 @@ package io.filereplication.view;
 
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 
@@ -15,12 +18,21 @@ final class Pacer {
     /** A follower rests this many times as long as its last pass took, which limits its share of a processor. */
     private static final int REST_FACTOR = 3;
 
+    /** The duration of a pass may include a pause of the process or the disk, which must not be multiplied. */
+    private static final Duration MAX_REST = Duration.ofSeconds(10);
+    /** A reader waits at most this long for all rests together. */
+    private static final Duration MAX_AWAITED_REST = Duration.ofSeconds(1);
+
     private static final Duration REST_WITHOUT_THREAD = Duration.ofSeconds(1);
 
     private final Scheduler timer;
     private final Predicate<Runnable> tryExecute;
     private final Pass pass;
     private final AtomicReference<State> state = new AtomicReference<>(new Idle());
+    /** The number of readers that have waited for {@link #MAX_AWAITED_REST}, and are still waiting. */
+    private final AtomicInteger overdueReaders = new AtomicInteger();
+    /** True until the latest rest ends. Each rest has its own flag, so that its timer cannot end a later one. */
+    private volatile AtomicBoolean isResting = new AtomicBoolean();
 
     @FunctionalInterface
     interface Pass {
@@ -59,6 +71,25 @@ final class Pacer {
         }
     }
 
+    /**
+     * Limits the rests for a reader that begins to wait. A reader that times out earlier still ends the present rest,
+     * because it may be polling. Never blocks.
+     *
+     * @param served completes when the reader stops waiting, with true if it has got its view
+     */
+    void hurry(CompletableFuture<Boolean> served) {
+        Scheduler.Cancellable limit = timer.schedule(MAX_AWAITED_REST, () -> {
+            overdueReaders.incrementAndGet();
+            var unused = served.thenRun(overdueReaders::decrementAndGet);
+            endRest(isResting);
+        });
+        var unused = served.thenAccept(hasView -> {
+            if (hasView) {
+                limit.cancel();
+            }
+        });
+    }
+
     /** The time for which a requested pass has been waiting to begin. */
     Duration delay() {
         return state.get() instanceof Due due ? Duration.ofNanos(timer.nanoTime() - due.sinceNanos()) : Duration.ZERO;
@@ -77,8 +108,20 @@ final class Pacer {
         try {
             isTypical = pass.run(before instanceof Due due ? due.sinceNanos() : begun);
         } finally {
-            long nanos = isTypical ? timer.nanoTime() - begun : 0;
-            timer.schedule(MIN_REST.plusNanos(REST_FACTOR * nanos), this::rested);
+            rest(isTypical ? timer.nanoTime() - begun : 0);
+        }
+    }
+
+    private void rest(long passNanos) {
+        AtomicBoolean rest = new AtomicBoolean(true);
+        isResting = rest; // first, so that a reader that becomes overdue now either is counted or ends this rest
+        long nanos = overdueReaders.get() > 0 ? 0 : Math.min(REST_FACTOR * passNanos, MAX_REST.toNanos());
+        timer.schedule(MIN_REST.plusNanos(nanos), () -> endRest(rest));
+    }
+
+    private void endRest(AtomicBoolean rest) {
+        if (rest.getAndSet(false)) {
+            rested();
         }
     }
 

@@ -7,6 +7,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PinnedFiles;
+import io.filereplication.pull.PullFailure;
 import io.filereplication.pull.Puller;
 import io.filereplication.store.LocalFiles;
 import java.nio.ByteBuffer;
@@ -41,6 +42,7 @@ public final class PendingView implements AutoCloseable {
 
     private @Nullable Chosen chosen;
     private String obstacle = "";
+    private boolean lacksSpace;
     private boolean checksLinks = true;
 
     private record Chosen(View view, PinnedFiles pinned) {}
@@ -69,14 +71,18 @@ public final class PendingView implements AutoCloseable {
     /** Like {@link #poll(Path)}, for the files that {@code listing} supplies when an index is chosen. */
     @Nullable
     View poll(@Nullable Path directory, Supplier<View> listing) throws StorageException {
+        lacksSpace = false;
         Chosen now = chosen == null ? chooseManifest(listing) : chosen;
         if (now == null) {
             return null;
         }
         FileEntry missing = now.pinned().firstMissing();
         if (missing != null) {
-            obstacle = "This node does not have " + missing.path() + " of log index "
-                    + now.view().logIndex() + " yet";
+            PullFailure full = now.pinned().lackOfSpace();
+            lacksSpace = full != null;
+            obstacle = "This node does not have "
+                    + (full == null ? missing.path() : full.version().path()) + " of log index "
+                    + now.view().logIndex() + " yet" + (full == null ? "" : ", because its disk is full");
             if (now.view().logIndex() == NO_INDEX || !now.pinned().fetchMissing()) {
                 close();
             }
@@ -170,6 +176,11 @@ public final class PendingView implements AutoCloseable {
     /** Says why the last {@link #poll} returned null, as a sentence without a period. */
     public String obstacle() {
         return obstacle;
+    }
+
+    /** Returns true if the {@link #obstacle} is a file that does not fit on the disk. */
+    boolean lacksSpace() {
+        return lacksSpace;
     }
 
     /** Returns true if the last {@link #poll} has chosen an index, or the next one can. Otherwise a leader or an operator must act first. */

@@ -45,7 +45,7 @@ import org.jspecify.annotations.Nullable;
  * a directory cannot be opened, but this lock is not needed there: closing one channel keeps the locks of the others.
  */
 final class PrivateViews {
-    private static final String FOLLOWED = "followed-";
+    static final String FOLLOWED = "followed-";
     private static final Pattern NAME = Pattern.compile(FOLLOWED + "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
     private static final String VIEW = "view-";
     private static final String SPARE = "spare-";

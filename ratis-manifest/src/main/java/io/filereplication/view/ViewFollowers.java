@@ -10,6 +10,9 @@ import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.Manifest;
+import io.filereplication.pull.Puller;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
@@ -19,6 +22,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -54,9 +58,13 @@ public final class ViewFollowers implements ManifestListener {
     private final Creator creator;
     private final Supplier<CompletableFuture<Long>> barrier;
     private final NodeLog log;
+    private final @Nullable SpaceRecovery recovery;
     private final List<Follower> followers = new CopyOnWriteArrayList<>();
     /** Guarded by this object, so that a new follower cannot miss the close. */
     private boolean isNodeClosed;
+
+    /** The parts of a node whose disk can fill up. */
+    public record Node(Manifest manifest, LocalFiles files, Puller puller) {}
 
     /** Creates one directory, and rejects a place where no view can be. */
     @FunctionalInterface
@@ -76,7 +84,8 @@ public final class ViewFollowers implements ManifestListener {
         /**
          * Makes a view at {@code next}, or returns null if it would equal {@code shown}. Throws {@link
          * StorageException.Kind#BUSY} instead of waiting for a file or a leader. Only the call after such a failure may use
-         * a log index that is older than the call.
+         * a log index that is older than the call. If the file does not fit on the disk, the failure has a cause of the
+         * kind {@link StorageException.Kind#NO_ROOM}.
          */
         @Nullable
         View make(NextView next, @Nullable View shown) throws StorageException, IOException;
@@ -130,7 +139,7 @@ public final class ViewFollowers implements ManifestListener {
     private record Deleted() implements State {}
 
     /**
-     * Creates an instance without followers.
+     * Creates an instance without followers, which never gives up a view for space.
      *
      * @param threads runs the passes and the application's callbacks
      * @param timer null: each pass runs at once on the thread that causes it, and a failed pass is repeated with the next change
@@ -142,11 +151,29 @@ public final class ViewFollowers implements ManifestListener {
             Creator creator,
             Supplier<CompletableFuture<Long>> barrier,
             NodeLog log) {
+        this(threads, timer, creator, barrier, log, null);
+    }
+
+    /** Creates an instance for the disk of a node; see {@link SpaceRecovery}. */
+    public ViewFollowers(
+            Node node, Callbacks threads, Scheduler timer, Supplier<CompletableFuture<Long>> barrier, NodeLog log) {
+        this(threads, timer, empty -> node.files().link(List.of(), empty, new HashSet<>()), barrier, log, node);
+    }
+
+    private ViewFollowers(
+            Callbacks threads,
+            @Nullable Scheduler timer,
+            Creator creator,
+            Supplier<CompletableFuture<Long>> barrier,
+            NodeLog log,
+            @Nullable Node node) {
         this.threads = threads;
         this.timer = timer;
         this.creator = creator;
         this.barrier = barrier;
         this.log = log;
+        this.recovery =
+                node == null || timer == null ? null : new SpaceRecovery(node, this::stalls, barrier, timer, log);
     }
 
     /** See {@link io.filereplication.FileReplication#follow}. */
@@ -177,6 +204,23 @@ public final class ViewFollowers implements ManifestListener {
         return followers.stream()
                 .flatMap(follower -> follower.problem().stream())
                 .findFirst();
+    }
+
+    private List<ViewLeases.Stall> stalls() {
+        return followers.stream()
+                .flatMap(follower -> follower.leases.stall().stream())
+                .toList();
+    }
+
+    /** Returns true if the links of a view, or a file that it waits for, do not fit on the disk. */
+    static boolean isLackOfSpace(StorageException why) {
+        return why.kind() == StorageException.Kind.NO_ROOM
+                || (why.getCause() instanceof StorageException cause && isLackOfSpace(cause));
+    }
+
+    /** Returns false for a wait that ends by itself. */
+    private static boolean isFault(StorageException why) {
+        return why.kind() != StorageException.Kind.BUSY || isLackOfSpace(why);
     }
 
     private long nanoTime() {
@@ -226,6 +270,7 @@ public final class ViewFollowers implements ManifestListener {
             isNodeClosed = true;
             followers.forEach(follower -> follower.leases.nodeClosed());
         }
+        followers.forEach(follower -> follower.leases.wakeReaders());
         followers.forEach(Follower::passNow);
     }
 
@@ -240,7 +285,7 @@ public final class ViewFollowers implements ManifestListener {
     }
 
     /** Runs the passes of one prefix. Its {@link Pacer} decides when, and its {@link ViewLeases} serve the readers. */
-    private final class Follower implements FollowedViews {
+    private final class Follower implements FollowedViews, ViewLeases.Listener {
         private final String prefix;
         private final PrivateViews views;
         private final Source source;
@@ -264,7 +309,7 @@ public final class ViewFollowers implements ManifestListener {
             this.prefix = prefix;
             this.views = views;
             this.source = source;
-            this.leases = new ViewLeases(prefix, barrier, this::wake, this::viewUnused);
+            this.leases = new ViewLeases(prefix, barrier, this);
             this.pacer =
                     timer == null ? null : new Pacer(timer, task -> tryExecute(threads.own(), task), this::pacedPass);
         }
@@ -281,7 +326,25 @@ public final class ViewFollowers implements ManifestListener {
             wakeUp = timer == null ? null : timer.schedule(pause, this::wake);
         }
 
-        private void viewUnused() {
+        @Override
+        public void indexWanted() {
+            wake();
+        }
+
+        @Override
+        public void readerWaits(CompletableFuture<Boolean> served) {
+            if (pacer != null) {
+                pacer.hurry(served);
+            }
+        }
+
+        @Override
+        public void servingAgain() {
+            callbacks.forEach(Callback::request);
+        }
+
+        @Override
+        public void viewUnused() {
             if (leases.phase() == Phase.FOLLOWING) {
                 wake();
             } else {
@@ -344,9 +407,9 @@ public final class ViewFollowers implements ManifestListener {
                 return new Making(new Attempt(dueNanos, leases.wantedIndex(), null), Duration.ZERO);
             }
             // After a wait, the source continues with its earlier log index. After any other failure, it starts anew.
-            Attempt attempt = last.why().kind() == StorageException.Kind.BUSY
-                    ? last.attempt()
-                    : new Attempt(last.attempt().dueNanos(), leases.wantedIndex(), last.why());
+            Attempt attempt = isFault(last.why())
+                    ? new Attempt(last.attempt().dueNanos(), leases.wantedIndex(), last.why())
+                    : last.attempt();
             return new Making(attempt, last.pause());
         }
 
@@ -377,12 +440,16 @@ public final class ViewFollowers implements ManifestListener {
         private void failed(Making making, StorageException why) {
             Duration pause = RETRY.after(making.lastPause());
             state = new Failed(making.attempt(), why, pause);
-            boolean isFault = why.kind() != StorageException.Kind.BUSY;
+            boolean isFault = isFault(why);
             if (isFault) {
+                // On a full disk, this drops the spares, and the pins of files that were deleted during the wait.
                 source.close();
-                removeUnused(); // frees the space at once if the disk is full
+                removeUnused();
             }
             leases.failed(why);
+            if (recovery != null && isLackOfSpace(why)) {
+                recovery.request();
+            }
             if (isFault || lag().compareTo(QUIET_WAIT) >= 0) {
                 log.failure(LOG, "no new view of '{}' was made; will retry. {}", prefix, why.getMessage());
             }
@@ -432,7 +499,7 @@ public final class ViewFollowers implements ManifestListener {
                     .filter(attempt -> age(attempt).compareTo(MIN_STALL) >= 0)
                     .map(Attempt::fault)
                     .map(why -> Problem.Code.VIEWS_STALLED
-                            .problem("Readers of '" + prefix + "' get no new view. " + why.getMessage())
+                            .problem("Readers of '" + prefix + "' get no new view. " + leases.describe(why))
                             .with("prefix", prefix));
         }
 
@@ -457,6 +524,7 @@ public final class ViewFollowers implements ManifestListener {
         public void close() {
             leases.close();
             followers.remove(this);
+            leases.wakeReaders(); // a running pass may take long
             passNow();
         }
 
@@ -480,7 +548,7 @@ public final class ViewFollowers implements ManifestListener {
 
             private void run() {
                 for (int seen = requests.get(); seen > 0; seen = requests.addAndGet(-seen)) {
-                    Made newest = leases.phase() == Phase.CLOSED ? null : leases.current();
+                    Made newest = leases.phase() == Phase.CLOSED ? null : leases.offered();
                     try {
                         if (newest != null && !newest.directory().equals(told)) {
                             told = newest.directory();

@@ -1,5 +1,6 @@
 package io.filereplication.view;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FileReplication.View;
 import io.filereplication.FollowedViews.Lease;
 import io.filereplication.StorageException;
@@ -7,13 +8,23 @@ import io.filereplication.log.Reasons;
 import io.filereplication.view.ViewFollowers.Made;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BinaryOperator;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,15 +42,67 @@ final class ViewLeases {
         CLOSED
     }
 
+    /** The follower's reactions to its readers. They run without the lock. */
+    interface Listener {
+        /** A reader needs a view of {@link #wantedIndex()}. */
+        void indexWanted();
+
+        /** See {@link Pacer#hurry}. */
+        void readerWaits(CompletableFuture<Boolean> served);
+
+        /** A view is neither current nor leased any more. */
+        void viewUnused();
+
+        /** The current view gets leases again. Must not block. */
+        void servingAgain();
+    }
+
+    /** The claim of the readers to a view, in ascending order. */
+    enum Use {
+        UNLEASED,
+        LEASED,
+        /** A lease has stayed open while new ones were withheld, so withholding them again would not help. */
+        OVERDUE
+    }
+
+    record Held(Made view, Use use) {}
+
+    /**
+     * A follower that lacks disk space, at one moment.
+     *
+     * @param held the last view and the leased ones, by directory
+     * @param cannotLink true if the files are here, but the directories or links of the view do not fit
+     */
+    record Stall(ViewLeases leases, String prefix, @Nullable Made last, Map<Path, Held> held, boolean cannotLink) {
+        Stream<Made> views(Use maxUse) {
+            return held.values().stream()
+                    .filter(each -> each.use().compareTo(maxUse) <= 0)
+                    .map(Held::view);
+        }
+
+        Use lastUse() {
+            return last == null
+                    ? Use.UNLEASED
+                    : Objects.requireNonNull(held.get(last.directory())).use();
+        }
+
+        boolean shows(FileEntry file) {
+            return file.path().isListedWith(prefix);
+        }
+    }
+
     private final String prefix;
     private final Supplier<CompletableFuture<Long>> barrier;
-    private final Runnable onWanted;
-    private final Runnable onUnused;
-    /** The number of leases of each view that has any. Only the current view gets new ones, so an unused view stays unused. */
-    private final Map<Path, Integer> readers = new HashMap<>();
+    private final Listener listener;
+    /** Only the current view gets new leases, so an unused view stays unused. */
+    private final Set<ViewLease> open = new HashSet<>();
+    /** The barrier of each reader that is waiting for one. */
+    private final Map<Thread, CompletableFuture<Long>> barriers = new ConcurrentHashMap<>();
 
     private Phase phase = Phase.FOLLOWING;
     private @Nullable Made current;
+    private boolean isWithheld;
+    private @Nullable String advice;
     /** The reason why the last pass made no view. */
     private @Nullable StorageException failure;
     /** The highest log index that a reader has waited for. This node has applied it. */
@@ -47,18 +110,11 @@ final class ViewLeases {
     /** The current view has all changes up to this log index, which can be later than the view's own. */
     private long checkedIndex = -1;
 
-    /**
-     * Both callbacks run on a reader's thread, without the lock.
-     *
-     * @param barrier supplies a log index that this node has applied, and that includes all earlier commits
-     * @param onWanted runs when a reader begins to wait for {@link #wantedIndex()}
-     * @param onUnused runs when an old view has lost its last lease
-     */
-    ViewLeases(String prefix, Supplier<CompletableFuture<Long>> barrier, Runnable onWanted, Runnable onUnused) {
+    /** {@code barrier} supplies a log index that this node has applied, and that includes all earlier commits. */
+    ViewLeases(String prefix, Supplier<CompletableFuture<Long>> barrier, Listener listener) {
         this.prefix = prefix;
         this.barrier = barrier;
-        this.onWanted = onWanted;
-        this.onUnused = onUnused;
+        this.listener = listener;
     }
 
     synchronized Phase phase() {
@@ -69,18 +125,28 @@ final class ViewLeases {
         return current;
     }
 
+    /** The view that gets new leases. */
+    synchronized @Nullable Made offered() {
+        return isWithheld ? null : current;
+    }
+
     synchronized long wantedIndex() {
         return wantedIndex;
     }
 
     synchronized boolean isUsed(Path view) {
-        return readers.containsKey(view)
-                || (current != null && current.directory().equals(view));
+        return (current != null && current.directory().equals(view)) || isLeased(view);
+    }
+
+    private boolean isLeased(Path view) {
+        return open.stream().anyMatch(lease -> lease.directory().equals(view));
     }
 
     /** A pass has covered all changes up to {@code index}. {@code made} is null if the current view already had them. */
     synchronized void succeeded(long index, @Nullable Made made) {
         failure = null;
+        advice = null;
+        isWithheld = false;
         checkedIndex = Math.max(checkedIndex, index);
         if (made != null) {
             current = made;
@@ -93,13 +159,19 @@ final class ViewLeases {
     }
 
     /** Lets the waiting readers see the result of a pass, or a new phase. */
-    synchronized void wakeReaders() {
-        notifyAll();
+    void wakeReaders() {
+        synchronized (this) {
+            notifyAll();
+        }
+        if (phase() != Phase.FOLLOWING) {
+            barriers.values().forEach(index -> index.cancel(false));
+        }
     }
 
     synchronized void nodeClosed() {
         if (phase == Phase.FOLLOWING) {
             phase = Phase.NODE_CLOSED;
+            isWithheld = false;
         }
     }
 
@@ -113,15 +185,100 @@ final class ViewLeases {
             return false;
         }
         current = null;
-        return readers.isEmpty();
+        return open.isEmpty();
     }
 
-    synchronized Lease acquire(Duration timeout) throws StorageException, InterruptedException {
+    /** Returns this follower's views if its last pass has failed for lack of space. */
+    synchronized Optional<Stall> stall() {
+        if (phase != Phase.FOLLOWING || failure == null || !ViewFollowers.isLackOfSpace(failure)) {
+            return Optional.empty();
+        }
+        Map<Path, Held> held = new HashMap<>();
+        if (current != null) {
+            held.put(current.directory(), new Held(current, Use.UNLEASED));
+        }
+        for (ViewLease lease : open) {
+            held.merge(
+                    lease.directory(),
+                    new Held(lease.made, lease.use),
+                    BinaryOperator.maxBy(Comparator.comparing(Held::use)));
+        }
+        return Optional.of(new Stall(this, prefix, current, held, failure.kind() == StorageException.Kind.NO_ROOM));
+    }
+
+    /** Notes why the lack of space lasts, as sentences without the last period. */
+    synchronized void advise(String sentences) {
+        advice = sentences;
+    }
+
+    /** The message of a failed pass, with the way out of a lack of space. */
+    synchronized String describe(StorageException why) {
+        return Reasons.of(why) + (advice != null && ViewFollowers.isLackOfSpace(why) ? ". " + advice : "");
+    }
+
+    /** Gives no new leases until the next view or {@link #serveAgain}, so that the open ones can end. */
+    synchronized void withhold(Stall stall) {
+        isWithheld = isUnchangedSince(stall);
+    }
+
+    /** Ends {@link #withhold}. Never blocks. */
+    void serveAgain() {
+        synchronized (this) {
+            if (!isWithheld) {
+                return;
+            }
+            isWithheld = false;
+            open.forEach(lease -> lease.use = Use.OVERDUE);
+            notifyAll();
+        }
+        listener.servingAgain();
+    }
+
+    /** Gives up the last views of all these followers, or of none if one has got a lease or a new view meanwhile. */
+    static boolean tryGiveUp(List<Stall> stalls) {
+        boolean areGone = tryForgetViews(stalls);
+        if (areGone) {
+            stalls.forEach(stall -> stall.leases().listener.viewUnused());
+        }
+        return areGone;
+    }
+
+    /** Nests the locks of the followers, which only one thread of a group does at a time. */
+    private static boolean tryForgetViews(List<Stall> stalls) {
+        return stalls.isEmpty()
+                || stalls.get(0).leases().tryForgetView(stalls.get(0), stalls.subList(1, stalls.size()));
+    }
+
+    private synchronized boolean tryForgetView(Stall stall, List<Stall> others) {
+        if (!isUnchangedSince(stall) || current == null || isLeased(current.directory()) || !tryForgetViews(others)) {
+            return false;
+        }
+        current = null;
+        isWithheld = false;
+        failure = new StorageException(
+                StorageException.Kind.BUSY, "The last view was given up, because the disk is full");
+        return true;
+    }
+
+    private boolean isUnchangedSince(Stall stall) {
+        return phase == Phase.FOLLOWING && Objects.equals(current, stall.last());
+    }
+
+    Lease acquire(Duration timeout) throws StorageException, InterruptedException {
         long nanos = Math.max(0, TimeUnit.NANOSECONDS.convert(timeout));
         long begun = System.nanoTime();
+        synchronized (this) {
+            if (offered() != null) {
+                return awaitAny(begun, nanos); // does not wait
+            }
+        }
+        return announce(() -> awaitAny(begun, nanos));
+    }
+
+    private synchronized Lease awaitAny(long begun, long nanos) throws StorageException, InterruptedException {
         while (true) {
             requireOpen();
-            Made newest = current;
+            Made newest = offered();
             StorageException why = failure;
             // An empty view needs no links, so it succeeds on a file system where no other view ever will.
             boolean hasNoLinks = why != null && why.kind() == StorageException.Kind.NO_LINKS;
@@ -133,11 +290,10 @@ final class ViewLeases {
                 throw new StorageException(none + ", and the node was closed");
             }
             long left = nanos - (System.nanoTime() - begun);
-            if (why != null && (left <= 0 || why.kind() != StorageException.Kind.BUSY)) {
-                throw new StorageException(why.kind(), none + ". " + why.getMessage(), why);
-            }
-            if (left <= 0) {
-                throw new StorageException(StorageException.Kind.BUSY, none + ": try again later");
+            StorageException.Kind kind = why == null || isWithheld ? StorageException.Kind.BUSY : why.kind();
+            if (left <= 0 || kind != StorageException.Kind.BUSY) {
+                throw new StorageException(
+                        kind, none + (why == null ? ": try again later" : ". " + describe(why)), why);
             }
             TimeUnit.NANOSECONDS.timedWait(this, left);
         }
@@ -149,39 +305,73 @@ final class ViewLeases {
         long index = awaitBarrier(nanos);
         synchronized (this) {
             requireFollowing();
-            if (current != null && checkedIndex >= index) {
-                return lease(current);
+            Made newest = offered();
+            if (newest != null && checkedIndex >= index) {
+                return lease(newest);
             }
             wantedIndex = Math.max(wantedIndex, index);
         }
-        onWanted.run();
-        synchronized (this) {
-            while (current == null || checkedIndex < index) {
-                requireFollowing();
-                StorageException why = failure;
-                long left = nanos - (System.nanoTime() - begun);
-                if (why != null && (left <= 0 || why.kind() == StorageException.Kind.NO_LINKS)) {
-                    throw notCurrent(why.kind(), Reasons.of(why), why);
-                }
-                if (left <= 0) {
-                    throw notCurrent(StorageException.Kind.BUSY, "It is being made: try again later", null);
-                }
-                TimeUnit.NANOSECONDS.timedWait(this, left);
+        listener.indexWanted();
+        return announce(() -> awaitIndex(index, begun, nanos));
+    }
+
+    private synchronized Lease awaitIndex(long index, long begun, long nanos)
+            throws StorageException, InterruptedException {
+        while (true) {
+            Made newest = offered();
+            if (newest != null && checkedIndex >= index) {
+                return lease(newest);
             }
-            return lease(current);
+            requireFollowing();
+            StorageException why = failure;
+            long left = nanos - (System.nanoTime() - begun);
+            if (why != null && (left <= 0 || why.kind() == StorageException.Kind.NO_LINKS)) {
+                throw notCurrent(why.kind(), describe(why), why);
+            }
+            if (left <= 0) {
+                throw notCurrent(StorageException.Kind.BUSY, "It is being made: try again later", null);
+            }
+            TimeUnit.NANOSECONDS.timedWait(this, left);
+        }
+    }
+
+    @FunctionalInterface
+    private interface Wait {
+        Lease run() throws StorageException, InterruptedException;
+    }
+
+    /** Runs the wait of a reader, and tells the listener of its start and its end. */
+    private Lease announce(Wait wait) throws StorageException, InterruptedException {
+        CompletableFuture<Boolean> served = new CompletableFuture<>();
+        listener.readerWaits(served);
+        try {
+            Lease lease = wait.run();
+            served.complete(true);
+            return lease;
+        } finally {
+            served.complete(false);
         }
     }
 
     private long awaitBarrier(long nanos) throws StorageException, InterruptedException {
         requireFollowing();
+        CompletableFuture<Long> index = barrier.get();
+        barriers.put(Thread.currentThread(), index);
         try {
-            return barrier.get().get(nanos, TimeUnit.NANOSECONDS);
-        } catch (ExecutionException | TimeoutException e) {
+            requireFollowing(); // a close may have missed this barrier
+            return index.get(nanos, TimeUnit.NANOSECONDS);
+        } catch (ExecutionException | TimeoutException | CancellationException e) {
             requireFollowing();
+            if (Reasons.unwrap(e) instanceof StorageException why) {
+                throw notCurrent(why.kind(), Reasons.of(why), why);
+            }
             throw notCurrent(
                     StorageException.Kind.BUSY,
                     "This node has not reached a quorum, or is behind the log: try again, or call acquire for the last view",
                     Reasons.unwrap(e));
+        } finally {
+            barriers.remove(Thread.currentThread());
+            index.cancel(false);
         }
     }
 
@@ -204,13 +394,14 @@ final class ViewLeases {
 
     /** The caller holds the lock. */
     private Lease lease(Made newest) {
-        readers.merge(newest.directory(), 1, Integer::sum);
-        return new ViewLease(newest);
+        ViewLease lease = new ViewLease(newest);
+        open.add(lease);
+        return lease;
     }
 
     private final class ViewLease implements Lease {
         private final Made made;
-        private boolean isReleased;
+        private Use use = Use.LEASED;
 
         ViewLease(Made made) {
             this.made = made;
@@ -229,16 +420,11 @@ final class ViewLeases {
         @Override
         public void close() {
             synchronized (ViewLeases.this) {
-                if (isReleased) {
-                    return;
-                }
-                isReleased = true;
-                readers.computeIfPresent(directory(), (path, count) -> count == 1 ? null : count - 1);
-                if (isUsed(directory())) {
+                if (!open.remove(this) || isUsed(directory())) {
                     return;
                 }
             }
-            onUnused.run();
+            listener.viewUnused();
         }
     }
 }

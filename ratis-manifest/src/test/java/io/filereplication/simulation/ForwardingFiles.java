@@ -132,6 +132,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public Reclaimable reclaimable() throws StorageException {
+        return files.reclaimable();
+    }
+
+    @Override
     public PartialFile prefetch(FileEntry upload) throws StorageException {
         return files.prefetch(upload);
     }

@@ -2,6 +2,7 @@ package io.filereplication.view;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
@@ -33,6 +34,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -41,6 +43,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Followed views when the node, the disk or the application misbehaves. Time and threads are simulated. */
 class ViewFollowersTest {
@@ -63,6 +67,7 @@ class ViewFollowersTest {
     private @Nullable StorageException failure;
     private int passes;
     private boolean hasQuorum = true;
+    private Duration passDuration = Duration.ZERO;
 
     private CompletableFuture<Long> barrier() {
         return hasQuorum ? CompletableFuture.completedFuture(index) : new CompletableFuture<>();
@@ -79,6 +84,7 @@ class ViewFollowersTest {
     private FollowedViews follow() throws StorageException {
         return followers.follow("sales/", directory, (next, before) -> {
             passes++;
+            time.skip(passDuration);
             long shown = begun == 0 ? index : begun;
             if (failure != null) {
                 begun = shown;
@@ -343,6 +349,64 @@ class ViewFollowersTest {
 
         followers.nodeClosed();
         assertThatThrownBy(this::current).hasMessageEndingWith("The node was closed");
+    }
+
+    /** Calls {@code acquireCurrent} on another thread, and returns when that thread waits. */
+    private FutureTask<Lease> waitingReader() {
+        FutureTask<Lease> reader = new FutureTask<>(() -> views.acquireCurrent(LONG));
+        Thread thread = new Thread(reader);
+        thread.start();
+        await().atMost(LONG).until(() -> thread.getState() == Thread.State.TIMED_WAITING);
+        return reader;
+    }
+
+    /** Makes a change, and runs its pass, which takes this long. */
+    private void slowChange(Duration duration) {
+        passDuration = duration;
+        index++;
+        announce("sales/a");
+        time.runReady();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 6", "600, 10"})
+    void withoutAReaderTheRestIsThreeTimesThePassUpToALimit(int passSeconds, int restSeconds) throws Exception {
+        time.advance(LONG);
+        slowChange(Duration.ofSeconds(passSeconds));
+        slowChange(Duration.ZERO);
+
+        time.advance(Duration.ofSeconds(restSeconds));
+        assertThat(shown()).isEqualTo(index - 1);
+        time.advance(Duration.ofMillis(1));
+        assertThat(shown()).isEqualTo(index);
+    }
+
+    @Test
+    void aReaderThatNeedsTwoPassesWaitsForOneSecondOfRest() throws Exception {
+        time.advance(LONG);
+        failure = new StorageException(StorageException.Kind.BUSY, "This node does not have sales/a");
+        slowChange(Duration.ofSeconds(30));
+        failure = null;
+        slowChange(Duration.ofSeconds(30));
+        FutureTask<Lease> reader = waitingReader();
+
+        time.advance(Duration.ofMillis(1_000 + 30_000 + 1));
+        assertThat(shown()).isEqualTo(index);
+        reader.get(1, TimeUnit.MINUTES).close();
+
+        time.advance(LONG);
+        slowChange(Duration.ofSeconds(2));
+        change();
+        assertThat(shown()).as("the follower rests again").isEqualTo(index - 1);
+    }
+
+    @Test
+    void closingEndsTheWaitForAQuorum() {
+        hasQuorum = false;
+        FutureTask<Lease> reader = waitingReader();
+        views.close();
+
+        assertThatThrownBy(() -> reader.get(1, TimeUnit.MINUTES)).hasCauseInstanceOf(IllegalStateException.class);
     }
 
     @Test

@@ -5,6 +5,8 @@ import io.filereplication.FilePath;
 import io.filereplication.Internal;
 import io.filereplication.store.LocalFiles;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -71,6 +73,18 @@ public final class PinnedFiles implements AutoCloseable {
                         || pull.hasFailed(parts.config().attempts())
                         || pull.failures.uncounted() > MAX_UNCOUNTED)
                 || parts.isRegistered(entry);
+    }
+
+    /** Returns the failure of a missing file that waits for disk space, or null if there is no such file. */
+    public @Nullable PullFailure lackOfSpace() {
+        return parts.owner()
+                .read(() -> pulls.awaitingSpace().stream()
+                        .filter(pull ->
+                                Collections.binarySearch(missing, pull.entry, Comparator.comparing(FileEntry::path))
+                                        >= 0)
+                        .findFirst()
+                        .map(pull -> pull.failure(parts.nanoTime())))
+                .orElse(null);
     }
 
     /** Ends the pulls that only this view needed. Idempotent. */

@@ -402,6 +402,12 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         });
     }
 
+    /** Retries the pulls that wait for disk space. Never blocks. */
+    @Internal
+    public void spaceFreed() {
+        owner.post(pulls::onSpaceFreed);
+    }
+
     /** Retries the pulls that wait for peers, because the members or their addresses have changed. Never blocks. */
     public void topologyChanged() {
         owner.post(pulls::onMembersChanged);
@@ -426,6 +432,12 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     public boolean drain(Duration timeout) throws InterruptedException {
         pause();
         return parts.scheduler().await(owner.call(pulls::whenAtRest), timeout);
+    }
+
+    /** Returns true between {@link #pause()} and {@link #resume()}. */
+    @Internal
+    public boolean isPaused() {
+        return owner.read(pulls::isPaused);
     }
 
     /** Ends {@link #pause()} and {@link #drain}. Never blocks. */

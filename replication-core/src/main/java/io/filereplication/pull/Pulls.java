@@ -748,6 +748,15 @@ final class Pulls {
         }
     }
 
+    /** The pulls that pause because their files did not fit. */
+    List<Pull> awaitingSpace() {
+        return awaitingRetry.stream().filter(pull -> pull.failures.lacksSpace()).toList();
+    }
+
+    void onSpaceFreed() {
+        awaitingSpace().forEach(pull -> enqueue(pull, Purpose.FETCH, queue.tail(), "the disk has space again"));
+    }
+
     void onMembersChanged() {
         members.onChanged();
     }

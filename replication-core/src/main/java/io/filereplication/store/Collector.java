@@ -258,8 +258,9 @@ final class Collector {
         abandonPuts(file -> abandoned.add(file.name()));
     }
 
-    void collectNow() throws StorageException {
-        var unused = collect(() -> {});
+    /** Returns the unneeded files that wait for the end of their round. */
+    List<Kept> collectNow() throws StorageException {
+        return collect(() -> {});
     }
 
     private List<Kept> collect(StoreParts.Action<StorageException> first) throws StorageException {

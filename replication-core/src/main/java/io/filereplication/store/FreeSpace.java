@@ -9,7 +9,9 @@ import io.filereplication.disk.SpaceReservations.Reservation;
 import io.filereplication.trash.Trash;
 import io.filereplication.trash.TrashLimits;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 
@@ -66,6 +68,29 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     /** Returns true if this many bytes can be written without deleting anything. */
     boolean has(long bytes) throws StorageException {
         return reservations.missing(bytes) <= 0;
+    }
+
+    /** See {@link LocalFiles#reclaimable}. */
+    LocalFiles.Reclaimable reclaimable() throws StorageException {
+        List<Kept> waiting = collector.collectNow();
+        // In this order, a file that moves to the trash or is deleted meanwhile is not counted twice.
+        AtomicLong bytes = new AtomicLong(-reservations.missing(0) - reservations.credits());
+        Map<Long, Integer> links = new HashMap<>();
+        Trash.PlaceVisitor count = place -> {
+            Disk.Seen seen = disk.stat(place);
+            if (seen != null && disk.isLastName(place)) {
+                bytes.addAndGet(seen.stamp().sizeBytes());
+            } else if (seen != null) {
+                links.merge(seen.stamp().inode(), 1, Integer::sum);
+            }
+        };
+        if (collector.isAllowed()) {
+            trash.forEachPlace(count);
+        }
+        for (Kept file : waiting) {
+            count.visit(file.place());
+        }
+        return new LocalFiles.Reclaimable(bytes.get(), links);
     }
 
     /** Returns a reservation that grows with its file, and for which nothing is deleted. */

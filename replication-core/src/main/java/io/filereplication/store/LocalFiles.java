@@ -121,6 +121,18 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Returns true if this many bytes can be written without deleting anything. */
     boolean hasSpace(long bytes) throws StorageException;
 
+    /** Measures the space that new files can get. Looks up every file of the trash, and deletes none early. */
+    Reclaimable reclaimable() throws StorageException;
+
+    /**
+     * The space for new files, if the garbage and the trash give way.
+     *
+     * @param bytes negative if even the minimum of free space would be lacking
+     * @param linksByInode the number of links in the garbage and the trash, for each file that does not count because
+     *     it has several links
+     */
+    record Reclaimable(long bytes, Map<Long, Integer> linksByInode) {}
+
     /** Opens a partial file for an upload, whose size is unknown. The file reserves space as it grows, and takes none from the trash. */
     PartialFile prefetch(FileEntry upload) throws StorageException;
 

@@ -497,6 +497,11 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public Reclaimable reclaimable() throws StorageException {
+        return parts.space().reclaimable();
+    }
+
+    @Override
     public PartialFile prefetch(FileEntry upload) throws StorageException {
         return receiver.prefetch(upload);
     }

@@ -267,6 +267,21 @@ public final class Trash {
         return missing <= 0;
     }
 
+    /** Passes the name on the disk of each file to {@code visitor}. */
+    public void forEachPlace(PlaceVisitor visitor) throws StorageException {
+        for (TrashBatch batch : batches.values()) {
+            for (DeletedFile file : TrashBatch.read(disk, batch.number)) {
+                visitor.visit(TrashBatch.place(batch.number, Names.of(file.entry())));
+            }
+        }
+    }
+
+    /** A step of {@link #forEachPlace}. */
+    @FunctionalInterface
+    public interface PlaceVisitor {
+        void visit(String place) throws StorageException;
+    }
+
     /** Returns false if a view, a backup or a restore has a hard link to the file. */
     private boolean freesSpace(long number, DeletedFile file) {
         return disk.isLastName(TrashBatch.place(number, Names.of(file.entry())));
