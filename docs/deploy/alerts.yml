@@ -73,9 +73,9 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Less than a tenth of the disk of {{ $labels.node }} is free"}
       - alert: TrashOverflows
-        expr: increase(file_replication_trash_early_files_total[1h]) > 0
+        expr: increase(file_replication_trash_early_files_total[1h]) > 0 and file_replication_trash_oldest_age_seconds < 3600
         labels: {severity: warning}
-        annotations: {summary: "Deleted files leave the trash of {{ $labels.node }} early, and cannot be restored there"}
+        annotations: {summary: "The trash of {{ $labels.node }} is full, and reaches back less than an hour"}
       # With TLS from the secret, a wrong secret fails the TLS handshake and is not counted here. MemberDown fires instead.
       - alert: SecretsDiffer
         expr: >-
