@@ -47,6 +47,7 @@ final class BackupRestore {
     private final Backup backup;
     private final RestoredPaths paths;
     private final BackupSource source;
+    private final CompactionWarning warning;
     private final BackupCheck check = new BackupCheck(bytes -> {});
     /** Files that are registered like in the backup, and whose bytes the node has not confirmed yet. */
     private final List<Step<FileEntry>> unconfirmed = new ArrayList<>();
@@ -63,12 +64,14 @@ final class BackupRestore {
 
     private @Nullable FilePath firstBeside;
 
-    BackupRestore(RestoreCommand command, BackupChoice choice, RestoredPaths paths) throws CommandFailure {
+    BackupRestore(RestoreCommand command, BackupChoice choice, RestoredPaths paths, CompactionWarning warning)
+            throws CommandFailure {
         this.command = command;
         this.streams = command.streams;
         this.choice = choice;
         this.backup = choice.backup();
         this.paths = paths;
+        this.warning = warning;
         source = new BackupSource(backup, paths, command.to);
     }
 
@@ -83,14 +86,19 @@ final class BackupRestore {
         int code;
         try (Parts parts = Parts.inSafeOrder();
                 Spool<Operation> puts = Spool.inOrder(Operation.CODEC);
-                Spool<Operation> deletes = Spool.sorted(Operation.CODEC, Comparator.comparing(Operation::path))) {
+                Spool<Operation> deletes = Spool.sorted(Operation.CODEC, Comparator.comparing(Operation::path));
+                Spool<FileLife> deleted = Spool.inOrder(FileLife.CODEC)) {
             // A delete may have to precede a put that comes earlier in path order.
-            compare(command.delete ? puts::add : parts::add, deletes);
+            compare(command.delete ? puts::add : parts::add, deletes, deleted);
             requireConsent();
             if (lost == 0) {
                 warnIfAmbiguous(commit);
                 addAll(deletes, parts);
+                deleted.read().forEach(warning::ignore);
             }
+            warning.check(
+                    "Name only the paths that you have lost, or restore into an empty directory with --to",
+                    commit.consent);
             addAll(puts, parts);
             code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
         }
@@ -107,19 +115,21 @@ final class BackupRestore {
         });
     }
 
-    private void compare(Spool.Sink<Operation> puts, Spool<Operation> deletes) throws CommandFailure, IOException {
+    private void compare(Spool.Sink<Operation> puts, Spool<Operation> deletes, Spool<FileLife> deleted)
+            throws CommandFailure, IOException {
         // With no files, the request only makes the node's manifest current.
         confirm(puts);
-        source.compareWithNode(command, step -> {
+        source.compareWithNode(command, warning::ignore, step -> {
             switch (step.action()) {
                 case NEW, CHANGED -> restore(step, puts);
                 case UNCHANGED -> {
+                    warning.ignore(Objects.requireNonNull(step.entry()));
                     unconfirmed.add(step);
                     if (unconfirmed.size() == PAGE) {
                         confirm(puts);
                     }
                 }
-                default -> notInBackup(step, deletes);
+                default -> notInBackup(step, deletes, deleted);
             }
         });
         if (!unconfirmed.isEmpty()) {
@@ -129,7 +139,14 @@ final class BackupRestore {
 
     private void restore(Step<FileEntry> step, Spool.Sink<Operation> puts) throws CommandFailure, IOException {
         FileEntry present = step.entry();
-        if (add(step, present == null ? "restored" : "replaced", puts) && present != null) {
+        if (!add(step, present == null ? "restored" : "replaced", puts)) {
+            return;
+        }
+        // In another cluster, every file that the backup lacks counts as newer.
+        long backupIndex = !history.isEmpty() && history.equals(backup.history()) ? backup.logIndex() : -1;
+        warning.addRestored(FileLife.inBackup(Objects.requireNonNull(step.source()), backupIndex));
+        if (present != null) {
+            warning.ignore(present);
             differing++;
             if (!command.dryRun) {
                 streams.notice(present.path() + (command.replace ? " is replaced" : " would be replaced")
@@ -190,7 +207,8 @@ final class BackupRestore {
         return lacking;
     }
 
-    private void notInBackup(Step<FileEntry> step, Spool<Operation> deletes) throws IOException {
+    private void notInBackup(Step<FileEntry> step, Spool<Operation> deletes, Spool<FileLife> deleted)
+            throws IOException {
         FilePath path = step.path();
         others++;
         if (command.delete) {
@@ -199,6 +217,7 @@ final class BackupRestore {
             }
             Operation delete = Operation.delete(path).expecting(path, step.entry());
             deletes.add(step.action() == Action.IN_THE_WAY ? delete.inTheWay() : delete);
+            deleted.add(FileLife.registered(Objects.requireNonNull(step.entry())));
         } else if (command.dryRun || others <= MAX_NAMED_OTHERS) {
             streams.notice(path + " is not in the backup, and stays");
         }

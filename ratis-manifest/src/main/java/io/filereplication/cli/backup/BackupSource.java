@@ -57,19 +57,27 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         return to.equals(directory) ? directory + oldStart.substring(oldStart.lastIndexOf('/') + 1) : to;
     }
 
-    /** Compares the backup with the files on the node of {@code command}. Fails if the list is damaged, or lacks a named path. */
-    void compareWithNode(ControlCommand command, Spool.Sink<Step<FileEntry>> steps) throws CommandFailure, IOException {
+    /**
+     * Compares the backup with the files on the node of {@code command}. Fails if the list is damaged, or lacks a named
+     * path. {@code siblings} receives the backup's other files in the directories of the named files.
+     */
+    void compareWithNode(ControlCommand command, Spool.Sink<FileEntry> siblings, Spool.Sink<Step<FileEntry>> steps)
+            throws CommandFailure, IOException {
         try (BackupList list = backup.entries();
                 Progress progress = command.output.progress(command.streams)) {
-            new Comparison<>(this, steps).run(() -> nextChosen(list, progress), new Pages(command));
+            new Comparison<>(this, steps).run(() -> nextChosen(list, siblings, progress), new Pages(command));
         }
     }
 
-    private @Nullable FileEntry nextChosen(BackupList list, Progress progress) throws CommandFailure, IOException {
+    private @Nullable FileEntry nextChosen(BackupList list, Spool.Sink<FileEntry> siblings, Progress progress)
+            throws CommandFailure, IOException {
         for (FileEntry entry = list.next(); entry != null; entry = list.next()) {
             progress.show("comparing", read++, backup.files(), false);
             if (paths.match(entry.path())) {
                 return renamed(entry);
+            }
+            if (paths.sharesDirectory(entry.path())) {
+                siblings.accept(entry);
             }
         }
         requireAllMatched();

@@ -15,6 +15,7 @@ import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.PathOutcome;
+import io.filereplication.node.control.proto.ControlProtocol.DeletedProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
 import io.filereplication.node.control.proto.ControlProtocol.VersionsProto;
@@ -38,6 +39,7 @@ final class KeptRestore {
     private final RestoreCommand command;
     private final Streams streams;
     private final RestoredPaths paths;
+    private final CompactionWarning warning;
     private final Instant now;
     /** Paths whose last version this node still shows, so that it is not among the kept ones. */
     private final Set<FilePath> outdated = new HashSet<>();
@@ -45,10 +47,12 @@ final class KeptRestore {
     private final Set<String> unrestored;
     private long replacedStay;
 
-    KeptRestore(RestoreCommand command, RestoredPaths paths, Instant now) throws CommandFailure {
+    KeptRestore(RestoreCommand command, RestoredPaths paths, CompactionWarning warning, Instant now)
+            throws CommandFailure {
         this.command = command;
         this.streams = command.streams;
         this.paths = paths;
+        this.warning = warning;
         this.now = now;
         this.unrestored = new LinkedHashSet<>(paths.named());
         if (paths.named().size() > Change.MAX_OPERATIONS) {
@@ -69,28 +73,36 @@ final class KeptRestore {
                 RemovalTimeline removals = new RemovalTimeline()) {
             DoneProto listed = choose(parts, removals);
             if (listed == null) {
-                return runOnOlderNode(commit);
+                return runOnOlderNode(removals, commit);
             }
             requireUnregistered();
-            RemovalTimeline.Span span = removals.span(listed);
-            if (span != null) {
-                requireShort(span, commit);
-                warnOfCompaction(span, commit);
-            }
+            checkRemovals(removals, listed, commit);
             int code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
             report();
             return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
         }
     }
 
-    private int runOnOlderNode(Commit commit) throws CommandFailure, IOException {
+    private int runOnOlderNode(RemovalTimeline removals, Commit commit) throws CommandFailure, IOException {
         if (hasDirectory() || command.selectsVersions() || command.dryRun) {
             throw ExitCode.USAGE.because(
                     "The node has an older release, which restores only deleted files: name each file, and give no options");
         }
         for (String path : paths.named()) {
             commit.add(Operation.restoreDeleted(Paths.file(path), command.replace));
+            KeptVersions versions = new KeptVersions(ofPath -> {
+                KeptVersions.Version last = ofPath.get(ofPath.size() - 1);
+                if (last.entry().path().value().equals(path)) {
+                    removals.add(last);
+                }
+            });
+            command.node.run(
+                    RequestProto.newBuilder()
+                            .setDeleted(DeletedProto.newBuilder().setPrefix(path)),
+                    versions);
+            versions.end();
         }
+        checkRemovals(removals, DoneProto.getDefaultInstance(), commit);
         return commit.run(command);
     }
 
@@ -131,8 +143,9 @@ final class KeptRestore {
             replacedStay++;
             return;
         }
-        if (!isNamed && command.since == null && command.removedFrom == null) {
-            removals.add(chosen);
+        removals.add(chosen);
+        if (present != null) {
+            warning.ignore(present);
         }
         for (FilePath above = path.parent(); above != null; above = above.parent()) {
             unrestored.remove(above.value() + "/");
@@ -152,6 +165,20 @@ final class KeptRestore {
                 && (command.removedUntil == null || !version.at().isAfter(command.removedUntil));
     }
 
+    private void checkRemovals(RemovalTimeline removals, DoneProto listed, Commit commit)
+            throws CommandFailure, IOException {
+        RemovalTimeline.Span span = removals.span(listed, path -> !paths.named().contains(path.value()));
+        if (span != null && command.since == null && command.removedFrom == null) {
+            requireShort(span, commit);
+        }
+        String wayOut = "'restore --list' shows each removal, and marks those that look like a compaction";
+        if (span != null && !span.first().equals(span.last())) {
+            wayOut += ". " + howToUndo(span.last(), commit);
+        }
+        removals.forEach(listed, item -> warning.addRestored(item.file()));
+        warning.check(wayOut, commit.consent);
+    }
+
     private void requireShort(RemovalTimeline.Span span, Commit commit) throws CommandFailure {
         if (span.first().from().plus(MAX_UNBOUNDED_SPAN).isBefore(span.last().until())) {
             throw ExitCode.REFUSED.because("These " + span.files() + " files were deleted or replaced between "
@@ -163,19 +190,6 @@ final class KeptRestore {
 
     private String age(Instant time) {
         return Amounts.millis(Math.max(0, Duration.between(time, now).toMillis()));
-    }
-
-    private void warnOfCompaction(RemovalTimeline.Span span, Commit commit) throws CommandFailure, IOException {
-        if (!span.mayCrossCompaction()) {
-            return;
-        }
-        streams.notice("Warning: this restore may combine a merged file with its inputs, because some of the "
-                + span.files() + " files were created about when, or after, others were removed."
-                + " 'restore --list' shows each removal");
-        streams.notice(howToUndo(span.last(), commit));
-        if (!command.dryRun) {
-            commit.consent.ask("Restore all " + span.files() + " files?", streams);
-        }
     }
 
     /** The command names the node, because each member records its own times. */
@@ -190,7 +204,8 @@ final class KeptRestore {
         }
         words.addAll(paths.named());
         return "To undo only the last removal (" + Amounts.files(last.files())
-                + "), use this command instead: fr restore " + last.bounds() + " " + Arguments.forShell(words);
+                + "), check that it is not a compaction, and use this command instead: fr restore " + last.bounds()
+                + " " + Arguments.forShell(words);
     }
 
     private void requireUnregistered() throws CommandFailure, IOException {

@@ -1,14 +1,15 @@
 package io.filereplication.cli.backup;
 
+import io.filereplication.FilePath;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import java.io.IOException;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.Comparator;
 import java.util.Objects;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.apache.ratis.thirdparty.com.google.protobuf.ListValue;
 import org.apache.ratis.thirdparty.com.google.protobuf.util.Values;
 import org.jspecify.annotations.Nullable;
@@ -25,9 +26,8 @@ final class RemovalTimeline implements AutoCloseable {
      * Files that were deleted or replaced together.
      *
      * @param until equal to {@code from}, except on an older node
-     * @param lastCreated the creation time of the newest file, by its writer's clock
      */
-    record Removal(Instant from, Instant until, long files, Instant lastCreated) {
+    record Removal(Instant from, Instant until, long files) {
         /** The options of {@code restore} that select this removal. */
         String bounds() {
             return "--removed-from " + from + " --removed-until " + until;
@@ -35,69 +35,78 @@ final class RemovalTimeline implements AutoCloseable {
     }
 
     /** Summarizes the removals that a restore would undo. */
-    record Span(Removal first, Removal last, long files, boolean mayCrossCompaction) {
-        /** A merged file is created before its inputs are removed, because it must reach a quorum first. Clocks differ too. */
-        private static final Duration CREATION_LEAD = Duration.ofMinutes(5);
+    record Span(Removal first, Removal last, long files) {}
 
-        private Span followedBy(Removal next) {
-            boolean mayHaveMergedFile = !next.lastCreated.isBefore(first.from.minus(CREATION_LEAD));
-            return new Span(first, next, files + next.files, mayCrossCompaction || mayHaveMergedFile);
-        }
-    }
+    /**
+     * A kept version. Only {@link RemovalList} needs more than the file.
+     *
+     * @param isOverwritten true if the removal gave the path another version
+     */
+    record Item(FileLife file, boolean isOverwritten, String line) {
+        private static final Spool.Codec<Item, ListValue> CODEC = new Spool.Codec<>(
+                ListValue.parser(),
+                Item::message,
+                Item::of,
+                item -> item.file.heapBytes() + 70 + 2L * item.line.length());
 
-    private record Item(long removedMillis, long createdMillis, String line) {
-        static final Spool.Codec<Item, ListValue> CODEC =
-                new Spool.Codec<>(ListValue.parser(), Item::message, Item::of, item -> 100 + 2L * item.line.length());
-
-        static Item of(ListValue message) {
+        private static Item of(ListValue message) {
             return new Item(
-                    (long) message.getValues(0).getNumberValue(),
-                    (long) message.getValues(1).getNumberValue(),
+                    FileLife.of(message.getValues(0).getListValue()),
+                    message.getValues(1).getBoolValue(),
                     message.getValues(2).getStringValue());
         }
 
-        ListValue message() {
+        private ListValue message() {
             return ListValue.newBuilder()
-                    .addValues(Values.of((double) removedMillis))
-                    .addValues(Values.of((double) createdMillis))
+                    .addValues(Values.of(file.message()))
+                    .addValues(Values.of(isOverwritten))
                     .addValues(Values.of(line))
                     .build();
         }
     }
 
-    private final Spool<Item> items = Spool.sorted(Item.CODEC, Comparator.comparingLong(Item::removedMillis));
+    private final Spool<Item> items =
+            Spool.sorted(Item.CODEC, Comparator.comparingLong(item -> item.file.removedMillis()));
 
     /** Adds a version that will not be printed. */
     void add(KeptVersions.Version version) throws IOException {
-        add(version, "");
+        add(new Item(FileLife.kept(version), false, ""));
     }
 
-    /** Adds a version with its line for {@link #print}. */
-    void add(KeptVersions.Version version, String line) throws IOException {
-        items.add(new Item(
-                version.at().toEpochMilli(), version.entry().createdAt().toEpochMilli(), line));
+    void add(Item item) throws IOException {
+        items.add(item);
     }
 
-    /** Passes on each removal, the oldest first, and then the lines of its files. {@code listed} is the node's last reply. */
-    void print(DoneProto listed, Consumer<Removal> headings, Consumer<String> lines)
+    void forEach(DoneProto listed, Spool.Sink<Item> versions) throws CommandFailure, IOException {
+        forEach(listed, removal -> {}, versions);
+    }
+
+    /**
+     * Passes on each removal, the oldest first, and then its versions, which all get the time at which it began.
+     * {@code listed} is the node's last reply.
+     */
+    void forEach(DoneProto listed, Consumer<Removal> headings, Spool.Sink<Item> versions)
             throws CommandFailure, IOException {
-        Grouping removals = new Grouping(listed);
-        Spool.Cursor<Item> files = items.read();
+        Grouping removals = new Grouping(listed, path -> true);
+        Spool.Cursor<Item> sorted = items.read();
         removals.forEach(removal -> {
             headings.accept(removal);
             for (long i = 0; i < removal.files; i++) {
-                lines.accept(Objects.requireNonNull(files.next()).line);
+                Item item = Objects.requireNonNull(sorted.next());
+                versions.accept(new Item(item.file.removedAt(removal.from), item.isOverwritten, item.line));
             }
         });
     }
 
-    /** Returns null if no version was added. {@code listed} is the node's last reply. */
+    /** Returns null if no version is included. {@code listed} is the node's last reply. */
     @Nullable
-    Span span(DoneProto listed) throws IOException {
-        Grouping removals = new Grouping(listed);
+    Span span(DoneProto listed, Predicate<FilePath> isIncluded) throws IOException {
+        Grouping removals = new Grouping(listed, isIncluded);
         Span span = null;
         for (Removal next = removals.next(); next != null; next = removals.next()) {
-            span = span == null ? new Span(next, next, next.files, false) : span.followedBy(next);
+            span = span == null
+                    ? new Span(next, next, next.files)
+                    : new Span(span.first, next, span.files + next.files);
         }
         return span;
     }
@@ -110,10 +119,22 @@ final class RemovalTimeline implements AutoCloseable {
     private final class Grouping implements Spool.Cursor<Removal> {
         private final Spool.Cursor<Item> sorted = items.read();
         private final long maxGapMillis;
-        private @Nullable Item ahead = sorted.next();
+        private final Predicate<FilePath> isIncluded;
+        private @Nullable FileLife ahead;
 
-        Grouping(DoneProto listed) throws IOException {
+        Grouping(DoneProto listed, Predicate<FilePath> isIncluded) throws IOException {
+            this.isIncluded = isIncluded;
             maxGapMillis = listed.containsTotals("one_time_per_removal") ? 0 : OLDER_NODE_GAP_MILLIS;
+            ahead = nextIncluded();
+        }
+
+        private @Nullable FileLife nextIncluded() throws IOException {
+            for (Item item = sorted.next(); item != null; item = sorted.next()) {
+                if (isIncluded.test(item.file.path())) {
+                    return item.file;
+                }
+            }
+            return null;
         }
 
         @Override
@@ -121,18 +142,15 @@ final class RemovalTimeline implements AutoCloseable {
             if (ahead == null) {
                 return null;
             }
-            long from = ahead.removedMillis;
+            long from = ahead.removedMillis();
             long until = from;
-            long created = ahead.createdMillis;
             long files = 0;
-            while (ahead != null && ahead.removedMillis - until <= maxGapMillis) {
-                until = ahead.removedMillis;
-                created = Math.max(created, ahead.createdMillis);
+            while (ahead != null && ahead.removedMillis() - until <= maxGapMillis) {
+                until = ahead.removedMillis();
                 files++;
-                ahead = sorted.next();
+                ahead = nextIncluded();
             }
-            return new Removal(
-                    Instant.ofEpochMilli(from), Instant.ofEpochMilli(until), files, Instant.ofEpochMilli(created));
+            return new Removal(Instant.ofEpochMilli(from), Instant.ofEpochMilli(until), files);
         }
     }
 }

@@ -1,11 +1,9 @@
 package io.filereplication.cli.backup;
 
-import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
-import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.Json;
@@ -33,10 +31,12 @@ import picocli.CommandLine.Parameters;
             "With --from, restores the files of a backup, with their attributes and times, and checks the SHA-256 of each. "
                     + "This includes registered files whose bytes the node has lost.",
             "If a file in the backup is damaged, the command skips it, deletes nothing, and exits with 3. A"
-                    + " large restore proceeds like 'sync', and can be repeated. It needs about 500 bytes for each"
+                    + " large restore proceeds like 'sync', and can be repeated. It needs about 700 bytes for each"
                     + " file in $TMPDIR, or twice as much with --delete.",
             "To restore a directory from the trash, give --removed-from or --since if its removals are more"
-                    + " than ten minutes apart."
+                    + " than ten minutes apart.",
+            "The command warns, and asks on a terminal, if it may put files beside a newer file that has replaced"
+                    + " them, as after a compaction."
         })
 public final class RestoreCommand extends ControlCommand {
     @Parameters(
@@ -51,7 +51,7 @@ public final class RestoreCommand extends ControlCommand {
             fallbackValue = "",
             paramLabel = "PREFIX",
             description =
-                    "Lists the versions that this node can restore, for paths that begin with PREFIX, grouped by the time of their removal. With --json, replaced versions are listed only with --replace.")
+                    "Lists the versions that this node can restore, for paths that begin with PREFIX, grouped by the time of their removal. Marks the removals that look like a compaction. With --json, replaced versions are listed only with --replace.")
     private @Nullable String list;
 
     @Option(
@@ -133,11 +133,13 @@ public final class RestoreCommand extends ControlCommand {
         }
         boolean unused = commit.hasCopies();
         RestoredPaths chosen = new RestoredPaths(paths);
-        if (from == null) {
-            return new KeptRestore(this, chosen, Instant.now()).run(commit);
+        try (CompactionWarning warning = new CompactionWarning(this)) {
+            if (from == null) {
+                return new KeptRestore(this, chosen, warning, Instant.now()).run(commit);
+            }
+            BackupChoice choice = BackupChoice.of(from, chosen.named(), Instant.now());
+            return new BackupRestore(this, choice, chosen, warning).run(commit);
         }
-        BackupChoice choice = BackupChoice.of(from, chosen.named(), Instant.now());
-        return new BackupRestore(this, choice, chosen).run(commit);
     }
 
     private void requireOneTask() throws CommandFailure {
@@ -177,12 +179,11 @@ public final class RestoreCommand extends ControlCommand {
     }
 
     private int list(String prefix) throws CommandFailure, IOException {
-        try (RemovalTimeline removals = new RemovalTimeline()) {
-            KeptVersions versions =
-                    new KeptVersions(output.json ? this::printJson : ofPath -> addLines(ofPath, removals));
+        try (RemovalList removals = new RemovalList(this)) {
+            KeptVersions versions = new KeptVersions(output.json ? this::printJson : removals::add);
             DoneProto listed = requestVersions(prefix, versions);
             versions.end();
-            removals.print(listed, this::printHeading, streams::result);
+            removals.print(listed);
         }
         streams.requireWritten();
         return ExitCode.OK.number();
@@ -203,26 +204,6 @@ public final class RestoreCommand extends ControlCommand {
             streams.result(Json.of(each.entry())
                     .put("deleted_at", each.at().toString())
                     .put("registered", each.present() != null));
-        }
-    }
-
-    private static void addLines(List<KeptVersions.Version> ofPath, RemovalTimeline removals) throws IOException {
-        for (KeptVersions.Version each : ofPath) {
-            FileEntry entry = each.entry();
-            boolean isReplaced = each.present() != null;
-            String which = isReplaced || ofPath.size() > 1
-                    ? "  (version " + entry.contentLsn() + (isReplaced ? ", replaced)" : ")")
-                    : "";
-            removals.add(
-                    each,
-                    String.format("%10s  %s  %s%s", Amounts.size(entry.sizeBytes()), each.at(), entry.path(), which));
-        }
-    }
-
-    /** A heading is a notice, because scripts expect one line of results for each version. */
-    private void printHeading(RemovalTimeline.Removal removal) {
-        if (!output.quiet) {
-            streams.notice("Removal of " + Amounts.files(removal.files()) + ": " + removal.bounds());
         }
     }
 }

@@ -6,6 +6,7 @@ import io.filereplication.node.control.CommandFailure;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -14,11 +15,13 @@ import java.util.Set;
 final class RestoredPaths {
     private final Set<String> named;
     private final Set<String> unmatched;
+    private final Set<String> directories = new HashSet<>();
     private final Set<String> withoutSlash = new LinkedHashSet<>();
 
     RestoredPaths(List<String> arguments) throws CommandFailure {
         for (String argument : arguments) {
             Name unused = Name.of(argument);
+            directories.add(Directories.of(argument));
         }
         named = new LinkedHashSet<>(arguments);
         unmatched = new LinkedHashSet<>(arguments);
@@ -69,6 +72,11 @@ final class RestoredPaths {
             }
         }
         return isChosen;
+    }
+
+    /** Returns true if an argument names the directory of {@code path}, or a file in that directory. */
+    boolean sharesDirectory(FilePath path) {
+        return directories.contains(Directories.of(path.value()));
     }
 
     /** The arguments that have chosen nothing so far. */

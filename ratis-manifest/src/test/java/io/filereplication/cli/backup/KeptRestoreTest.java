@@ -17,19 +17,26 @@ import io.filereplication.node.control.proto.ControlProtocol.DeletedFileProto;
 import io.filereplication.node.control.proto.ControlProtocol.DeletedFilesProto;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
 import io.filereplication.node.control.proto.ControlProtocol.FindingProto;
+import io.filereplication.node.control.proto.ControlProtocol.ListProto;
 import io.filereplication.node.control.proto.ControlProtocol.ReplyProto;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto;
+import java.io.IOException;
+import java.nio.channels.ClosedChannelException;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.FutureTask;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The choice among kept versions, with a fake node whose deletes lie further back than a test can wait. */
 @Timeout(120)
@@ -46,6 +53,10 @@ class KeptRestoreTest {
     private DoneProto done =
             DoneProto.newBuilder().putTotals("one_time_per_removal", 1).build();
 
+    private final List<FileEntry> registered = new ArrayList<>();
+    private boolean listsVersions = true;
+    private int listedEntries;
+
     @TempDir
     Path directory;
 
@@ -53,12 +64,15 @@ class KeptRestoreTest {
         return deleted(path, Instant.EPOCH, Instant.now().minus(ago));
     }
 
+    private static FileEntry entry(String path, Instant created, long sizeBytes) {
+        Lsn lsn = new Lsn(created.toEpochMilli() + 1, 0);
+        return new FileEntry(
+                FilePath.of(path), Sha256.OF_EMPTY, sizeBytes, NodeId.of("n1"), created, Attributes.NONE, lsn, lsn);
+    }
+
     private static ReplyProto deleted(String path, Instant created, Instant removed) {
-        Lsn lsn = new Lsn(5, 0);
-        FileEntry entry = new FileEntry(
-                FilePath.of(path), Sha256.OF_EMPTY, 0, NodeId.of("n1"), created, Attributes.NONE, lsn, lsn);
         DeletedFileProto.Builder file = DeletedFileProto.newBuilder()
-                .setEntry(ManifestCodec.message(entry))
+                .setEntry(ManifestCodec.message(entry(path, created, 1)))
                 .setAtMillis(removed.toEpochMilli());
         return ReplyProto.newBuilder()
                 .setDeleted(DeletedFilesProto.newBuilder().addFiles(file))
@@ -74,19 +88,55 @@ class KeptRestoreTest {
         Files.deleteIfExists(socket);
         List<String> command = new ArrayList<>(List.of("restore", mode, "--socket", socket.toString()));
         command.addAll(List.of(arguments));
-        FutureTask<Said> said = new FutureTask<>(() -> Said.run("", command));
+        FutureTask<Boolean> node;
+        Said said;
         try (ServerSocketChannel server = ControlSocket.listen(socket)) {
-            new Thread(said).start();
+            node = new FutureTask<>(() -> serve(server, replies));
+            new Thread(node).start();
+            said = Said.run("", command);
+        }
+        node.get();
+        return said;
+    }
+
+    private boolean serve(ServerSocketChannel server, List<ReplyProto> versions) throws IOException {
+        while (true) {
             try (MessageChannel channel = new MessageChannel(server.accept())) {
                 channel.greet();
-                channel.receive();
-                for (ReplyProto reply : replies) {
-                    channel.send(reply);
+                for (ByteString request = channel.receive(); request != null; request = channel.receive()) {
+                    reply(RequestProto.parseFrom(request), versions, channel);
                 }
-                channel.send(ReplyProto.newBuilder().setDone(done).build());
-                return said.get();
+            } catch (ClosedChannelException e) {
+                return true;
             }
         }
+    }
+
+    private void reply(RequestProto request, List<ReplyProto> versions, MessageChannel channel) throws IOException {
+        ReplyProto.Builder last = ReplyProto.newBuilder().setDone(done);
+        if (request.hasList()) {
+            channel.send(page(request.getList()));
+        } else if (request.hasVersions() && !listsVersions) {
+            last.getFailureBuilder().setCode(ExitCode.USAGE.number());
+        } else if (request.hasVersions() || request.hasDeleted()) {
+            for (ReplyProto reply : versions) {
+                channel.send(reply);
+            }
+        }
+        channel.send(last.build());
+    }
+
+    private ReplyProto page(ListProto list) {
+        ReplyProto.Builder reply = ReplyProto.newBuilder();
+        String after = list.getAfter().toStringUtf8();
+        registered.stream()
+                .filter(entry -> entry.path().startsWith(list.getPrefix())
+                        && entry.path().value().compareTo(after) > 0)
+                .sorted(Comparator.comparing(FileEntry::path))
+                .limit(list.getLimit())
+                .forEach(entry -> reply.getEntriesBuilder().addEntries(ManifestCodec.message(entry)));
+        listedEntries += reply.getEntriesBuilder().getEntriesCount();
+        return reply.build();
     }
 
     @Test
@@ -110,7 +160,7 @@ class KeptRestoreTest {
         assertThat(said.out()).hasLineCount(3).containsSubsequence("d/a", "d/z", "d/merged");
         assertThat(said.err().lines())
                 .containsExactly(
-                        "Removal of 2 files: --removed-from 2026-03-01T12:00:00Z --removed-until 2026-03-01T12:00:00Z",
+                        "Removal of 2 files (looks like a compaction): --removed-from 2026-03-01T12:00:00Z --removed-until 2026-03-01T12:00:00Z",
                         "Removal of 1 file: --removed-from 2026-03-01T12:00:00.001Z --removed-until 2026-03-01T12:00:00.001Z");
         assertThat(restore("--list", COMPACTION_AND_MISTAKE, "--json").out())
                 .hasLineCount(3)
@@ -134,18 +184,88 @@ class KeptRestoreTest {
         assertThat(said.err()).contains("Each member records its own times");
     }
 
-    @Test
-    void onlyAnUnboundedDirectoryWithARecentFileGetsTheWarning() throws Exception {
-        List<ReplyProto> oldFiles = List.of(deleted("d/a", Duration.ofMinutes(1)), deleted("d/b", Duration.ZERO));
+    @ParameterizedTest
+    @CsvSource({
+        "-PT1H, false, false",
+        "-PT5M1S, false, false",
+        "-PT5M, true, true",
+        "PT0S, true, true",
+        "PT9H, true, false"
+    })
+    void aNewerFileCountsFromFiveMinutesBeforeTheRemoval(Duration createdAfter, boolean warns, boolean isMarked)
+            throws Exception {
+        ReplyProto input = deleted("d/a", Instant.EPOCH, NOON);
+        Instant created = NOON.plus(createdAfter);
+        List<ReplyProto> both = List.of(input, deleted("d/newer", created, NOON.plus(Duration.ofDays(1))));
 
-        assertThat(plan(COMPACTION_AND_MISTAKE, "d/").succeeds().err()).contains("a merged file with its inputs");
-        assertThat(plan(COMPACTION_AND_MISTAKE, "d/a", "d/merged").succeeds().err())
-                .isEmpty();
-        assertThat(plan(COMPACTION_AND_MISTAKE, "d/", "--since=36500d")
+        assertThat(plan(both, "d/a", "d/newer").succeeds().err().contains("is restored too"))
+                .isEqualTo(warns);
+        assertThat(restore("--list", both).succeeds().err().contains("compaction"))
+                .isEqualTo(isMarked);
+
+        registered.add(entry("d/newer", created, 1));
+        assertThat(plan(List.of(input), "d/").succeeds().err().contains("stays"))
+                .isEqualTo(warns);
+        assertThat(restore("--list", List.of(input)).succeeds().err().contains("compaction"))
+                .isEqualTo(isMarked);
+    }
+
+    @Test
+    void theWarningNamesTheLargestFileOfAllPagesAndSkipsSubdirectories() throws Exception {
+        for (int i = 0; i < 5_000; i++) {
+            registered.add(i < 1_100 ? entry("ingested" + i, NOON, 1) : entry("large/" + i, NOON, 99));
+        }
+        registered.add(entry("merged", NOON.plusSeconds(1), 50));
+
+        assertThat(plan(List.of(deleted("a", Instant.EPOCH, NOON)), "a")
                         .succeeds()
                         .err())
-                .isEmpty();
-        assertThat(plan(oldFiles, "d/").succeeds().err()).isEmpty();
+                .contains("  merged (50 B) stays, and may have replaced older files such as a");
+        assertThat(listedEntries).isLessThan(3_000);
+    }
+
+    @Test
+    void onlyADryRunNamesEveryDirectory() throws Exception {
+        List<ReplyProto> inputs = new ArrayList<>();
+        for (int i = 10; i < 35; i++) {
+            inputs.add(deleted("d/" + i + "/a", Instant.EPOCH, NOON));
+            registered.add(entry("d/" + i + "/merged", NOON, 1));
+        }
+
+        assertThat(plan(inputs, "d/").err()).contains("d/34/merged");
+        assertThat(restore("--yes", inputs, "d/").err())
+                .contains("d/29/merged", "and 5 more")
+                .doesNotContain("d/30/");
+    }
+
+    @Test
+    void aNodeThatListsOnlyDeletedFilesGetsTheWarningToo() throws Exception {
+        listsVersions = false;
+        registered.add(entry("d/merged", NOON, 1));
+
+        assertThat(restore("--yes", List.of(deleted("d/a", Instant.EPOCH, NOON)), "d/a")
+                        .succeeds()
+                        .err())
+                .contains("d/merged (1 B) stays");
+    }
+
+    @Test
+    void theSpreadTimesOfAnOlderNodeAreNoCompaction() throws Exception {
+        done = DoneProto.getDefaultInstance();
+        List<ReplyProto> oneRemoval =
+                List.of(deleted("d/a", Instant.EPOCH, NOON), deleted("d/b", NOON, NOON.plusMillis(15)));
+
+        assertThat(plan(oneRemoval, "d/").succeeds().err()).isEmpty();
+        assertThat(restore("--list", oneRemoval).succeeds().err()).doesNotContain("compaction");
+    }
+
+    @Test
+    void aFileSurvivesTheTemporaryFileOfALongList() {
+        FileEntry entry = entry("d/a", NOON, 1L << 40);
+
+        for (FileLife file : List.of(FileLife.registered(entry), FileLife.inBackup(entry, -1))) {
+            assertThat(FileLife.of(file.message())).isEqualTo(file);
+        }
     }
 
     @Test
