@@ -129,6 +129,9 @@ public interface FileChange extends AutoCloseable {
      * Registers a deleted file again, with its attributes and its creation time. The change conflicts if the path has been
      * registered again. To replace the present file instead, call {@link #expect} with its entry afterwards.
      *
+     * <p>The trash and backups also have the inputs of a compaction. This method and its overload restore exactly the
+     * file that you name, so make sure that no merged file has its data.
+     *
      * @param file an element of {@link FileReplication#deleted} or {@link FileReplication#versions}
      * @throws StorageException if this node no longer keeps the bytes, or their hash shows damage
      */

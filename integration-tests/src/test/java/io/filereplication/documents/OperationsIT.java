@@ -87,7 +87,14 @@ class OperationsIT {
         around.put("Undo a delete", List.of("""
                 fr rm reports/large --dir n1
                 while [ -e n1/files/reports/large ]; do sleep 1; done
-                """, "same reports/large n1 n2 n4\n"));
+                fr put reports/small reports/input --dir n1
+                fr change --put reports/small=reports/merged --rm reports/input --dir n1
+                until fr restore --list reports/ --dir n1 | grep reports/input; do sleep 1; done
+                """, """
+                same reports/large n1 n2 n4
+                test ! -e n1/files/reports/input
+                fr rm reports/merged --dir n1
+                """));
         around.put("Erase a file permanently", List.of("""
                 echo 'a leaked password' | fr put - config/passwords.txt --dir n1 --copies 3
                 """, """
