@@ -20,10 +20,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -63,6 +65,10 @@ final class StoredApplication implements AutoCloseable {
                     .toList());
     /** A further group, which only n1 has. */
     static final RaftGroupId FURTHER = RaftGroupId.valueOf(new UUID(41, 2));
+    /** Since 0.6.0: n2 has deleted this group with its directory, which has left the file group's log behind. */
+    static final RaftGroupId DELETED = RaftGroupId.valueOf(new UUID(41, 3));
+    /** Since 0.6.0: n3 has this group, but has removed its file group, whose directory was set aside. */
+    static final RaftGroupId WITHOUT_FILE_GROUP = RaftGroupId.valueOf(new UUID(41, 4));
 
     static final String LARGE = "a large file\n".repeat(200_000);
     static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
@@ -119,7 +125,10 @@ final class StoredApplication implements AutoCloseable {
         for (String id : IDS) {
             all.add(new StoredApplication(home, id));
         }
-        all.get(0).addFurtherGroup();
+        all.get(0).addGroupWithFile(FURTHER);
+        RaftGroupId leftBehind = all.get(1).addGroupWithFile(DELETED);
+        all.get(1).deleteGroup(DELETED);
+        all.get(2).deleteGroup(all.get(2).addGroupWithFile(WITHOUT_FILE_GROUP));
         all.get(0).put("large.bin", LARGE, HOT);
         all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
         all.get(2).put("deleted.txt", "a deleted file", HOT);
@@ -134,23 +143,47 @@ final class StoredApplication implements AutoCloseable {
             }
         }
         awaitLocal(all, "many/9");
-        long end = System.nanoTime() + TIMEOUT.toNanos();
         for (String id : IDS) {
-            while (trashed(home.resolve(id)) < 2) {
-                if (System.nanoTime() - end > 0) {
-                    throw new IOException("The trash of " + id + " stays empty");
-                }
-                TimeUnit.MILLISECONDS.sleep(100);
+            await("the trash of " + id, () -> trashed(home.resolve(id)) >= 2);
+        }
+        await("the stop of " + leftBehind, () -> !all.get(1).serves(leftBehind));
+    }
+
+    private static void await(String subject, Callable<Boolean> condition) throws Exception {
+        long end = System.nanoTime() + TIMEOUT.toNanos();
+        while (!condition.call()) {
+            if (System.nanoTime() - end > 0) {
+                throw new IOException("Timed out waiting for " + subject);
             }
+            TimeUnit.MILLISECONDS.sleep(100);
         }
     }
 
-    private void addFurtherGroup() throws Exception {
+    /** Adds a group whose only member is this server. */
+    void addGroup(RaftGroupId group) throws IOException {
         RaftPeerId id = server.server().getId();
         server.server()
                 .groupManagement(GroupManagementRequest.newAdd(
-                        ClientId.randomId(), id, 1, RaftGroup.valueOf(FURTHER, GROUP.getPeer(id)), true));
-        furtherFiles().put(FilePath.of("further.txt"), source("a further file"), Attributes.NONE);
+                        ClientId.randomId(), id, 1, RaftGroup.valueOf(group, GROUP.getPeer(id)), true));
+    }
+
+    /** Returns the id of the file group. */
+    private RaftGroupId addGroupWithFile(RaftGroupId group) throws Exception {
+        addGroup(group);
+        files(group).put(FilePath.of("further.txt"), source("a further file"), Attributes.NONE);
+        files(group).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
+        return server.group(group).id();
+    }
+
+    private void deleteGroup(RaftGroupId group) throws IOException {
+        RaftServer raft = server.server();
+        raft.groupManagement(
+                GroupManagementRequest.newRemove(ClientId.randomId(), raft.getId(), 1, group, true, false));
+    }
+
+    boolean serves(RaftGroupId group) {
+        return StreamSupport.stream(server.server().getGroupIds().spliterator(), false)
+                .anyMatch(group::equals);
     }
 
     private static long trashed(Path node) throws IOException {
@@ -178,8 +211,8 @@ final class StoredApplication implements AutoCloseable {
         return group().files();
     }
 
-    FileReplication furtherFiles() {
-        return server.files(FURTHER);
+    FileReplication files(RaftGroupId group) {
+        return server.files(group);
     }
 
     void put(String path, String content, Attributes attributes) throws Exception {

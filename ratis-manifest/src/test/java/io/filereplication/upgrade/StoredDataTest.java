@@ -34,6 +34,7 @@ import java.util.Properties;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -61,6 +62,8 @@ class StoredDataTest {
 
     /** The archives before 0.3.0 have no S3 objects, no list of replaced files, and no backup of a prefix. */
     private static final Pattern BEFORE_S3 = Pattern.compile("nodes-0\\.[12]\\.");
+
+    private static final Pattern BEFORE_REMOVED_GROUPS = Pattern.compile("application-0\\.[45]\\.");
 
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
@@ -136,11 +139,12 @@ class StoredDataTest {
                         .containsExactlyInAnyOrder("deleted.txt", "replaced.txt");
             }
             if (!archive.getFileName().toString().startsWith("application-0.4.")) {
-                n1.furtherFiles()
-                        .awaitLocal(FilePath.of("further.txt"), TIMEOUT)
-                        .get();
-                assertThat(home.resolve("n1/groups/" + StoredApplication.FURTHER.getUuid() + "/files/further.txt"))
-                        .hasContent("a further file");
+                assertHasFurtherFile(n1, "n1", StoredApplication.FURTHER);
+            }
+            if (!BEFORE_REMOVED_GROUPS.matcher(archive.getFileName().toString()).lookingAt()) {
+                assertHasFurtherFile(n3, "n3", StoredApplication.WITHOUT_FILE_GROUP);
+                n2.addGroup(StoredApplication.DELETED);
+                assertHasFurtherFile(n2, "n2", StoredApplication.DELETED);
             }
 
             try (FileChange change = n2.files().change()) {
@@ -165,6 +169,15 @@ class StoredDataTest {
                     .allMatch(path ->
                             n3.files().get(FilePath.of(path)).attributes().equals(StoredApplication.HOT));
         }
+    }
+
+    /** Checks that the group has its stored file in the manifest and on the disk, and accepts a put. */
+    private void assertHasFurtherFile(StoredApplication server, String node, RaftGroupId group) throws Exception {
+        server.files(group).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
+        Path file = home.resolve(node + "/groups/" + group.getUuid() + "/files/further.txt");
+        assertThat(file).hasContent("a further file");
+        server.files(group)
+                .put(FilePath.of("new.txt"), Files.writeString(home.resolve("source"), "new"), Attributes.NONE);
     }
 
     private void assertAllHave(List<StoredApplication> all, List<String> notes, Map<String, String> files) {
