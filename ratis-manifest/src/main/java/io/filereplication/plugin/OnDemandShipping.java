@@ -1,5 +1,7 @@
 package io.filereplication.plugin;
 
+import static io.filereplication.setup.ServedStateMachine.isInherited;
+
 import io.filereplication.Checkpoints;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
@@ -29,7 +31,6 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.jspecify.annotations.Nullable;
 
@@ -83,16 +84,6 @@ final class OnDemandShipping {
             throw new IllegalStateException(
                     "Ratis would close " + name + " after its first installation: override pause() to"
                             + " go to PAUSED, and reinitialize() to go back to RUNNING");
-        }
-    }
-
-    /** Returns true if the object has Ratis's default implementation of the method. */
-    private static boolean isInherited(Object target, String method, Class<?>... parameters) {
-        try {
-            Class<?> declaring = target.getClass().getMethod(method, parameters).getDeclaringClass();
-            return declaring == BaseStateMachine.class || declaring == StateMachine.FollowerEventApi.class;
-        } catch (NoSuchMethodException e) {
-            throw new IllegalStateException("This version of Ratis has no method " + method, e);
         }
     }
 

@@ -11,6 +11,7 @@ import io.filereplication.setup.ForeignStateMachine.Need;
 import io.filereplication.setup.GroupAddresses;
 import io.filereplication.setup.Hooks;
 import io.filereplication.setup.Rules;
+import io.filereplication.setup.ServedStateMachine;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.shipping.OwnTransfer;
 import io.filereplication.stream.AddressBook;
@@ -20,6 +21,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.Predicate;
@@ -55,6 +57,9 @@ final class ServerInspection {
             return own == returned || division.getStateMachine() != own;
         }
     }
+
+    /** A program with many groups gets one warning for each class of state machines. */
+    private final Set<Class<?>> checkedMachines = ConcurrentHashMap.newKeySet();
 
     private volatile boolean hasRegistry;
     private volatile @Nullable RaftServer accepted;
@@ -211,6 +216,9 @@ final class ServerInspection {
     private boolean checkGroup(RaftServer server, RaftGroupId id, @Nullable Registered machine, Findings findings) {
         GroupParts files = fileGroups.find(id);
         RaftServer.Division division = division(server, id);
+        if (division != null && checkedMachines.add(division.getStateMachine().getClass())) {
+            findings.addAll(Rules.apply(new ServedStateMachine(division.getStateMachine(), server.getProperties())));
+        }
         if (division == null || (files == null && !shipsSnapshots) || (machine != null && machine.own() == null)) {
             return false;
         }

@@ -33,6 +33,7 @@ public final class Rules {
             new Rule<>(BuiltServer.class, BuiltServer::usesRegistry),
             new Rule<>(BuiltServer.class, BuiltServer::protectsItsPorts),
             new Rule<>(ForeignStateMachine.class, ForeignStateMachine::explain),
+            new Rule<>(ServedStateMachine.class, ServedStateMachine::canInstallSnapshots),
             new Rule<>(GroupAddresses.class, GroupAddresses::publishesServicePorts),
             new Rule<>(GroupAddresses.class, GroupAddresses::canFindDataStreams),
             new Rule<>(GroupAddresses.class, GroupAddresses::hasDistinctDataStreams),
@@ -42,7 +43,12 @@ public final class Rules {
 
     /** The facts that some of the rules judge. */
     public sealed interface Facts
-            permits ServerSettings, GroupStorage, BuiltServer, ForeignStateMachine, GroupAddresses {}
+            permits ServerSettings,
+                    GroupStorage,
+                    BuiltServer,
+                    ForeignStateMachine,
+                    ServedStateMachine,
+                    GroupAddresses {}
 
     private record Rule<F extends Facts>(Class<F> subject, BiConsumer<F, Findings> check) {
         void apply(Facts facts, Findings findings) {
