@@ -133,6 +133,9 @@ final class GroupParts implements AutoCloseable {
 
         lifecycle = newLifecycle(host.serving());
         subscribe();
+        if (beside != null) {
+            watchApplicationGroup(beside);
+        }
     }
 
     private static PullerConfig pullerConfig(
@@ -157,6 +160,12 @@ final class GroupParts implements AutoCloseable {
     private Following newFollowing(RaftGroupId ofApplication, boolean follows) {
         return new Following(
                 context, ofApplication, follows, raft.members::where, this::newRatisGroup, leadership::transferTo);
+    }
+
+    private void watchApplicationGroup(RaftGroupId ofApplication) {
+        ApplicationGroupHealth health = new ApplicationGroupHealth(context, ofApplication, raft.members::where);
+        status.addProblemSource(health::problem);
+        health.start();
     }
 
     private GroupStatus newStatus(PullLatencies latencies, SnapshotReport snapshots) {

@@ -54,7 +54,8 @@ public final class RatisVersion {
         if (!older.isEmpty() || loader.getResource(NEEDED_CLASS) == null) {
             throw new IllegalStateException("File replication needs Apache Ratis " + TESTED
                     + ", but the class path has " + (older.isEmpty() ? "an older version" : older)
-                    + ": set the version of all org.apache.ratis modules to " + TESTED + " or a later patch release");
+                    + ": set the version of the org.apache.ratis modules to " + TESTED + " or a later patch release."
+                    + " Only ratis-thirdparty-misc has its own version numbers: use the one that Ratis depends on");
         }
         return newer.isEmpty()
                 ? Optional.empty()
