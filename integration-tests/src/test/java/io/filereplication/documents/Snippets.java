@@ -46,6 +46,7 @@ final class Snippets {
             import org.apache.ratis.datastream.SupportedDataStreamType;
             import org.apache.ratis.grpc.GrpcConfigKeys;
             import org.apache.ratis.netty.NettyConfigKeys;
+            import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
             import org.apache.ratis.protocol.*;
             import org.apache.ratis.retry.RetryPolicies;
             import org.apache.ratis.server.*;

@@ -103,7 +103,13 @@ final class Runbook {
         for (Server server : application.members()) {
             Status status = server.status();
             Optional<Problem> problem = status.problem(
-                    "log_lost", "log_damaged", "raft_stopped", "log_unwritable", "root_replaced", "history_mismatch");
+                    "log_lost",
+                    "log_damaged",
+                    "raft_stopped",
+                    "log_unwritable",
+                    "root_replaced",
+                    "history_mismatch",
+                    "application_group_closed");
             problem.ifPresent(found -> cluster.diary.accept(server + " says: " + found.sentence()));
             switch (problem.map(Problem::code).orElse("")) {
                 case "log_lost", "log_damaged" -> {
@@ -112,7 +118,7 @@ final class Runbook {
                     application.settle();
                     cluster.erase(server);
                 }
-                case "raft_stopped", "log_unwritable" -> cluster.restart(server);
+                case "raft_stopped", "log_unwritable", "application_group_closed" -> cluster.restart(server);
                 case "root_replaced" ->
                     cluster.diary.accept(server.fr("verify", "--accept").toString());
                 case "history_mismatch" -> {

@@ -67,7 +67,7 @@ public final class SearchServer {
         GrpcConfigKeys.Server.setPort(properties, address.getPort());
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(home.resolve("raft").toFile()));
-        FileReplicationConfigKeys.applyRecommended(properties);
+        FileReplicationConfigKeys.applyRecommendedExceptSnapshots(properties);
         // Saves processor time while a member is down. Omit this if your state machine acts on notifyFollowerSlowness.
         properties.set(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
         FileReplicationServer server = FileReplicationServer.newBuilder()

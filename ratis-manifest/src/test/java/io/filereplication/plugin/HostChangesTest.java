@@ -1,0 +1,54 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.InstanceOfAssertFactories.LIST;
+
+import io.filereplication.wire.ClusterSecrets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.regex.Pattern;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.server.GrpcServices;
+import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The manual's table "Changes to your server" tells an adopter what acts on the program's own groups. */
+class HostChangesTest {
+    private static final Pattern INTERCEPTOR_ROW = Pattern.compile("(?m)^\\| interceptor `(\\w+)` \\|.+\\|.+\\|$");
+
+    @Test
+    void theTableHasExactlyTheInstalledInterceptors(@TempDir Path directory) throws Exception {
+        List<String> documented = INTERCEPTOR_ROW
+                .matcher(Files.readString(Path.of("../docs/advanced-embedding.md")))
+                .results()
+                .map(row -> row.group(1))
+                .toList();
+        EmbeddedMember member = EmbeddedMember.of("n1", directory);
+        Parameters parameters = new Parameters();
+        NettyServerBuilder neverStarted = NettyServerBuilder.forPort(0);
+
+        try (FileReplicationPlugin unused = FileReplicationPlugin.newBuilder()
+                .setServerId(member.peer().getId())
+                .setProperties(OwnedServer.ownProperties(member.properties()))
+                .setParameters(parameters)
+                .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")))
+                .shipSnapshots()
+                .tlsFromSecret()
+                .followMembers()
+                .build()) {
+            GrpcConfigKeys.Server.servicesCustomizer(parameters)
+                    .customize(neverStarted, EnumSet.allOf(GrpcServices.Type.class));
+        }
+
+        // gRPC's builder has no getter for its interceptors.
+        assertThat(neverStarted)
+                .extracting("serverImplBuilder.interceptors", LIST)
+                .extracting(interceptor -> interceptor.getClass().getSimpleName())
+                .isNotEmpty()
+                .hasSameElementsAs(documented);
+    }
+}
