@@ -1,10 +1,12 @@
 package io.filereplication.wire;
 
+import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -100,6 +102,12 @@ public final class ClusterSecrets {
      */
     public ClusterSecrets forNode(NodeId node) {
         return file == null ? this : new ClusterSecrets(List.of(), file.forNode(node));
+    }
+
+    /** The file from which the secrets are loaded. */
+    @Internal
+    public Optional<Path> file() {
+        return Optional.ofNullable(file).map(source -> source.path);
     }
 
     /**

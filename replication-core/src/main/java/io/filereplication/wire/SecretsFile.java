@@ -35,7 +35,8 @@ final class SecretsFile {
     private static final String BYTE_ORDER_MARK = "\ufeff";
     private static final String RAW_KEY_ID = "default";
 
-    private final Path path;
+    final Path path;
+
     /** The beginning of log lines: the node's name, if known. */
     private final String logPrefix;
 
