@@ -66,6 +66,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         RECOVERY_INTERRUPTED("recover-from-the-permanent-loss-of-the-quorum"),
         FILE_GROUP_REMOVED("the-file-group-was-removed"),
         VIEWS_STALLED("followed-views-do-not-advance"),
+        CALLBACKS_STALLED("callbacks-get-no-thread"),
         APPLICATION_GROUP_CLOSED("ratis-has-closed-the-group-of-the-application"),
         /** The problem is the application's own, or its member has release 0.3.0 or older, or a code that this build does not know. */
         UNKNOWN("problem-codes");

@@ -39,8 +39,8 @@ final class GroupContext {
         this.closer = closer;
         id = RaftIds.groupId(settings.group());
         events = node.applicationThreads.newExecutor(name() + "-events", 1);
-        callbacks = new Callbacks(node.applicationThreads, name());
         scheduler = newScheduler("pull", workers);
+        callbacks = new Callbacks(node.applicationThreads, name(), scheduler);
         log = newLog();
         random = new SecureRandom();
     }

@@ -134,6 +134,7 @@ final class GroupMonitor {
                         report.problems().stream(),
                         health.diskProblem().map(RaftHealth.Problem::details).stream(),
                         disks.problem().stream(),
+                        context.callbacks().problem().stream(),
                         reachability.problems().stream())
                 .flatMap(problems -> problems)
                 .toList();

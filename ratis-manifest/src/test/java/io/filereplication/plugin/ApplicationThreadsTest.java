@@ -71,18 +71,18 @@ class ApplicationThreadsTest {
         server.close();
     }
 
-    /** Occupies all threads with callbacks that wait for {@link #released}, and then run {@code rest}. */
-    private CompletableFuture<Void> blockCallbacks(Consumer<FileEntry> rest) throws Exception {
+    /** Occupies a set of threads with callbacks that wait for {@link #released}, and then run {@code rest}. */
+    private CompletableFuture<Void> blockCallbacks(FilePath path, Consumer<FileEntry> rest) throws Exception {
         AtomicInteger blocked = new AtomicInteger();
         CompletableFuture<?>[] callbacks = new CompletableFuture<?>[MORE_THAN_THREADS];
         Arrays.setAll(
                 callbacks,
-                i -> files.awaitLocal(FILE, TIMEOUT).thenAccept(entry -> {
+                i -> files.awaitLocal(path, TIMEOUT).thenAccept(entry -> {
                     blocked.incrementAndGet();
                     released.join();
                     rest.accept(entry);
                 }));
-        files.put(FILE, source, Attributes.NONE);
+        files.put(path, source, Attributes.NONE);
         await().atMost(TIMEOUT).until(() -> blocked.get() == Callbacks.MAX_THREADS);
         return CompletableFuture.allOf(callbacks);
     }
@@ -93,10 +93,12 @@ class ApplicationThreadsTest {
 
     @Test
     void moreCallbacksThanThreadsMayWaitForOtherCalls() throws Exception {
-        CompletableFuture<Void> all = blockCallbacks(entry -> {
+        CompletableFuture<Void> all = blockCallbacks(FILE, entry -> {
             CompletableFuture.allOf(files.awaitCurrent(), files.awaitLocal(FILE, TIMEOUT))
                     .join();
-            files.awaitCopies(entry, 1, TIMEOUT).join();
+            files.awaitCurrent()
+                    .thenCompose(current -> files.awaitCopies(entry, 1, TIMEOUT))
+                    .join();
         });
 
         released.complete(null);
@@ -106,7 +108,8 @@ class ApplicationThreadsTest {
 
     @Test
     void blockedCallbacksStopNeitherCallsNorTimeoutsNorViews() throws Exception {
-        CompletableFuture<Void> all = blockCallbacks(entry -> {});
+        CompletableFuture<Void> all = blockCallbacks(FILE, entry -> {});
+        CompletableFuture<Void> reserve = blockCallbacks(FilePath.of("reserve"), entry -> {});
         CompletableFuture.delayedExecutor(0, TimeUnit.SECONDS, Runnable::run).execute(released::join);
 
         assertThatThrownBy(() -> resultOf(files.awaitLocal(FilePath.of("absent"), Duration.ofMillis(1))))
@@ -121,6 +124,7 @@ class ApplicationThreadsTest {
         assertS3Works();
         assertThat(resultOf(files.deleteAsync(FILE))).isTrue();
         assertThat(all).isNotDone();
+        assertThat(reserve).isNotDone();
     }
 
     @Test
