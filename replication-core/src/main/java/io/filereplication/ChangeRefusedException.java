@@ -22,9 +22,12 @@ public final class ChangeRefusedException extends IOException {
         CONFLICT,
         /** The change is invalid. Correct it before you retry. */
         INVALID,
-        /** This node could not submit the change to the Raft log in time. Retry when the group has a leader. */
+        /**
+         * This node could not submit the change to the Raft log. Retry when the group has a leader. If the message says
+         * that this node is drained or was removed, use another member.
+         */
         NOT_SENT,
-        /** This node was closed. */
+        /** This node or its group was closed. */
         CLOSED,
         /** A newer process with this node's id has taken over. Stop this process. */
         REPLACED

@@ -25,15 +25,30 @@ import org.jspecify.annotations.Nullable;
  * <p><b>Durability:</b> when a put returns, a quorum of the voters holds the bytes durably, and the log entry is
  * committed. Losing any minority of the disks loses nothing. {@link FileChange#copies} sets another write quorum.
  *
- * <p><b>Threads:</b> thread-safe. Callbacks on the returned futures run on separate threads, so they may block and may
- * call this object. A {@link ManifestListener} must not call a blocking method, because it would deadlock: such a call
- * throws {@link IllegalStateException}. A group runs 256 callbacks at once, plus 256 for the calls that running
- * callbacks make. Further ones wait in the heap, including those of {@link FollowedViews#onNewView}, so a callback must
- * not wait for an unrelated one. Replication, views and timeouts continue. Meanwhile {@code get} and
- * {@code join} of a returned future still end in time, but may run that future's callbacks on the calling thread.
+ * <p><b>Rules for all calls,</b> also those of {@link FileChange}, {@link FollowedViews} and {@code ReplicatedGroup}:
  *
- * <p><b>Errors:</b> {@link ChangeRefusedException} means that the change had no effect. {@link OutcomeUnknownException} means
- * that the outcome is not known yet. {@link StorageException} reports a problem with this node's disk.
+ * <ol>
+ *   <li><b>The call ends.</b> A call with a timeout keeps trying for that long, and no longer. A future without one
+ *       completes when the node closes, at the latest.
+ *   <li><b>A call that can never succeed fails at once,</b> and names the cause: this node is closed, is drained, has
+ *       learned that it is no longer a member, or has removed the group.
+ *   <li><b>A write that was never sent says that it had no effect,</b> with {@link ChangeRefusedException} or {@link
+ *       TooFewCopiesException}. It fails with {@link OutcomeUnknownException} only if the log may have the change. If
+ *       the node closes before it knows more, {@link OutcomeUnknownException#later} fails, and says how to find out.
+ *   <li><b>The callbacks of futures never run on a thread that the node needs.</b> They may block, and may call this
+ *       object. A callback can wait for a chain of any length that it has started, if its stages do not block.
+ * </ol>
+ *
+ * <p><b>Threads:</b> thread-safe. A {@link ManifestListener} must not call a blocking method, because it would
+ * deadlock: such a call throws {@link IllegalStateException}. A group runs 256 callbacks at once, and has a reserve of
+ * 256 threads for the calls that your threads make meanwhile. The chains of callbacks have threads of their own. A
+ * stage on another executor counts as your thread, except in {@code thenComposeAsync} of a future from this API.
+ * Further callbacks wait in the heap, including those of {@link FollowedViews#onNewView}, so a callback must not wait
+ * for an unrelated one. After 30 s without a free thread, the node reports {@link Problem.Code#CALLBACKS_STALLED}.
+ * Replication, views and timeouts continue. Meanwhile {@code get} and {@code join} of a returned future still end in
+ * time, but may run that future's callbacks on the calling thread.
+ *
+ * <p><b>Errors:</b> {@link StorageException} reports a problem with this node's disk, or that the node has closed it.
  *
  * <p><b>Cancelling:</b> to give up a put, a delete or a commit, cancel its future or interrupt its blocking call. The change has no effect unless
  * this node has already sent it to the log. If so, it may still take effect, with the usual durability, but never after a change that this node
@@ -242,22 +257,26 @@ public interface FileReplication {
     /**
      * Completes when this node has applied everything that was committed before this call. Reads after that are linearizable,
      * whatever Ratis's read option is. Costs one round trip to a quorum, which concurrent calls share. During an election, with members
-     * of 0.2.0 or older, and with a manifest inside the application's state machine, it costs a log entry. Without a quorum it fails like a
-     * change, after about 30 s.
+     * of 0.2.0 or older, and with a manifest inside the application's state machine, it costs a log entry. Without a quorum it fails with
+     * {@link ChangeRefusedException} after about 30 s.
      */
     CompletableFuture<Void> awaitCurrent();
 
     /**
      * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it. This node pulls
      * the file before those that nobody waits for, and hashes it again if another program has touched it. Fails with
-     * {@link java.util.concurrent.TimeoutException} after {@code timeout}.
+     * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link ChangeRefusedException} if
+     * the file is missing on a node that has left the group. Closing the node cancels the future.
      */
     CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout);
 
     /**
      * Completes when {@code copies} voters hold the file durably. They may not have published it yet. Fails with
      * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link TooFewCopiesException} if too few
-     * voters want the file.
+     * voters want the file. A node that is closed or has left the group fails it with {@link ChangeRefusedException}.
+     * If the file is deleted or replaced, the call waits for a member only as long as a put does.
+     *
+     * @param copies 0 or less means a majority
      */
     CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout);
 
@@ -265,6 +284,8 @@ public interface FileReplication {
      * Hashes this node's copy of {@code entry}, and pulls the file again if the copy is missing or damaged. Use
      * {@link #awaitLocal} to wait for the pull. Removes nothing. Blocks while it reads, at most {@code bytesPerSecond}
      * (0: as fast as the disk).
+     *
+     * @throws IllegalStateException if this node is closed
      */
     Verified verify(FileEntry entry, long bytesPerSecond) throws InterruptedException;
 
@@ -292,6 +313,8 @@ public interface FileReplication {
      *
      * <p>A file stays in the trash for {@code file.replication.trash.time}, a day by default. The oldest files leave earlier if the trash
      * exceeds {@code file.replication.trash.size} or a new file needs the space. Hidden files and the old paths of moves never enter it.
+     *
+     * @throws IllegalStateException if this node is closed
      */
     List<DeletedFile> deleted(String prefix);
 
@@ -303,6 +326,8 @@ public interface FileReplication {
      * <pre>{@code
      * change.restore(version).expect(path, files.get(path)).commit();
      * }</pre>
+     *
+     * @throws IllegalStateException if this node is closed
      */
     default List<DeletedFile> versions(String prefix) {
         return deleted(prefix);

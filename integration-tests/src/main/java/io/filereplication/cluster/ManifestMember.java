@@ -6,6 +6,7 @@ import io.filereplication.client.GroupClient;
 import io.filereplication.client.MemberConnections;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import io.filereplication.write.Writer;
 import io.filereplication.write.WriterSettings;
@@ -85,6 +86,7 @@ public final class ManifestMember extends Member {
                 stateMachine(id).manifest(),
                 client.log(() -> knownLeader(id), this::server),
                 scheduler,
+                new Callbacks(Runnable::run),
                 settings);
         closers.add(writer::close);
         closers.add(client::close);

@@ -115,12 +115,20 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
      */
     public Writer.Log log(
             Supplier<@Nullable RaftPeerId> leader, Supplier<@Nullable RaftClientAsynchronousProtocol> ownServer) {
-        return entry -> {
-            try {
-                return propose(entry, leader, ownServer.get());
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                throw new InterruptedIOException("A proposal to group " + group + " was interrupted");
+        return new Writer.Log() {
+            @Override
+            public ByteString propose(ByteString entry) throws IOException {
+                try {
+                    return GroupClient.this.propose(entry, leader, ownServer.get());
+                } catch (InterruptedException e) {
+                    Thread.currentThread().interrupt();
+                    throw new InterruptedIOException("A proposal to group " + group + " was interrupted");
+                }
+            }
+
+            @Override
+            public boolean hasLeader() {
+                return leader.get() != null;
             }
         };
     }

@@ -32,6 +32,7 @@ import io.filereplication.pull.Announcements;
 import io.filereplication.store.LocalFiles.Switched;
 import io.filereplication.store.Moves;
 import io.filereplication.time.Callbacks;
+import io.filereplication.time.Timeouts;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.write.ChangeDraft;
 import io.filereplication.write.PutSource;
@@ -65,7 +66,6 @@ import java.util.Queue;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
@@ -73,8 +73,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server or thread, opens no port, and writes
- * no file except those of views.
+ * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server, opens no port, and writes
+ * no file except those of views. Only a timeout uses threads.
  *
  * <pre>{@code
  * FileReplication files = new InMemoryFileReplication();
@@ -415,13 +415,22 @@ public class InMemoryFileReplication implements FileReplication {
 
     @Override
     public synchronized CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout) {
-        long nanos = TimeUnit.NANOSECONDS.convert(timeout);
+        Objects.requireNonNull(timeout, "timeout");
         FileEntry here = get(path);
-        return here != null
-                ? CompletableFuture.completedFuture(here)
-                : awaited.computeIfAbsent(path, unused -> new CompletableFuture<>())
-                        .copy()
-                        .orTimeout(nanos, TimeUnit.NANOSECONDS);
+        if (here != null) {
+            return CompletableFuture.completedFuture(here);
+        }
+        CompletableFuture<FileEntry> arrival = awaited.computeIfAbsent(path, first -> new CompletableFuture<>())
+                .copy();
+        // Through a copy, because a callback on the timer's thread would delay all other timeouts.
+        var unused = Timeouts.failAfter(timeout, arrival.copy()).whenComplete((entry, failure) -> {
+            if (!arrival.isDone()) {
+                Thread thread = new Thread(() -> arrival.completeExceptionally(failure), SELF + "-continuations");
+                thread.setDaemon(true);
+                thread.start();
+            }
+        });
+        return arrival;
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.filereplication.client;
 
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
 import io.filereplication.EmptiedTrash;
 import io.filereplication.FileEntry;
@@ -33,7 +34,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.function.BooleanSupplier;
@@ -52,7 +55,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class LocalFileReplication extends Writes {
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileReplication.class);
-    private static final Duration VIEW_TIMEOUT = Duration.ofSeconds(30);
+
     private static final Duration VIEW_POLL = Duration.ofMillis(50);
     private static final Duration DRAIN_POLL = Duration.ofMillis(20);
 
@@ -141,7 +144,15 @@ public final class LocalFileReplication extends Writes {
         Objects.requireNonNull(timeout, "timeout");
         CompletableFuture<FileEntry> done = new CompletableFuture<>();
         FileEntry registered = node.manifest().get(path);
-        if (registered != null && !closed && node.files().isPublished(registered)) {
+        boolean isHere = registered != null && node.files().isPublished(registered);
+        trackWait(done, why -> {
+            if (why.reason() == ChangeRefusedException.Reason.CLOSED) {
+                done.completeExceptionally(new CancellationException(why.getMessage()));
+            } else if (!isHere) {
+                done.completeExceptionally(why);
+            }
+        });
+        if (registered != null && isHere) {
             // The timeout begins after the check, so that a short one does not fail for a file that is here.
             node.callbacks().own().execute(() -> {
                 completeIfReadable(registered, done);
@@ -193,11 +204,18 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
+        Objects.requireNonNull(timeout, "timeout");
         boolean isHere = node.puller().wants(entry)
                 && (node.files().isPublished(entry) || node.files().isPublishable(entry));
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
-        CompletableFuture<Long> held = node.writeQuorum().hold(List.of(file.trusting()), copies, isHere);
-        return node.handOver(node.scheduler().orTimeout(held.thenApply(round -> entry), timeout));
+        CompletableFuture<Long> held =
+                node.writeQuorum().holdUntilCancelled(file.trusting(), copies, isHere, () -> !isGone(entry));
+        trackWait(held, held::completeExceptionally);
+        return node.callbacks().handOver(node.scheduler().orTimeout(held, timeout), round -> entry);
+    }
+
+    private boolean isGone(FileEntry entry) {
+        return node.manifest().appliedIndex() >= entry.lsn().index() && !isPresent(entry);
     }
 
     @Override
@@ -221,7 +239,7 @@ public final class LocalFileReplication extends Writes {
     public List<FileEntry> published(String prefix, @Nullable Path directory) throws StorageException {
         try (PendingView pending = beginView(prefix)) {
             boolean mayWait = pending.canProceed() && !node.manifest().isAnnouncing();
-            return await(pending, directory, mayWait ? VIEW_TIMEOUT : Duration.ZERO)
+            return await(pending, directory, mayWait ? node.writer().timeout() : Duration.ZERO)
                     .files();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -242,7 +260,11 @@ public final class LocalFileReplication extends Writes {
             if (view != null) {
                 return view;
             }
-            if (closed || deadline.isOver()) {
+            Optional<ChangeRefusedException> refusal = node.writer().refusal();
+            if (refusal.isPresent()) {
+                throw new StorageException("No view was made. " + refusal.get().getMessage(), refusal.get());
+            }
+            if (deadline.isOver()) {
                 throw new StorageException(
                         StorageException.Kind.BUSY, pending.obstacle() + ", so no view was made: try again later");
             }
@@ -259,9 +281,23 @@ public final class LocalFileReplication extends Writes {
                 new IncrementalViews(node.manifest(), node.puller()::wants, beginView(prefix), prefix));
     }
 
+    /** Keeps trying until the result is cancelled. Fails with a {@link StorageException} if the node rejects calls. */
     private CompletableFuture<Long> currentIndex() {
         node.checkMayBlock();
-        return barrier.get().thenApply(current -> node.manifest().appliedIndex());
+        CompletableFuture<Long> index = new CompletableFuture<>();
+        trackWait(index, why -> index.completeExceptionally(new StorageException(Reasons.of(why), why)));
+        completeWhenCurrent(index);
+        return index;
+    }
+
+    private void completeWhenCurrent(CompletableFuture<Long> index) {
+        var unused = barrier.get().whenComplete((current, failure) -> {
+            if (failure == null) {
+                index.complete(node.manifest().appliedIndex());
+            } else if (!index.isDone()) {
+                node.scheduler().executeAfter(VIEW_POLL, () -> completeWhenCurrent(index));
+            }
+        });
     }
 
     /** The followed views, for the status of this node. */
@@ -290,9 +326,11 @@ public final class LocalFileReplication extends Writes {
             if (e.kind() == StorageException.Kind.INTERRUPTED) {
                 throw new InterruptedException("Verifying " + entry.version() + " was interrupted");
             }
+            requireOpen("verify " + entry.path());
             log.failure(LOG, "{} could not be read and is pulled again", entry.version(), e);
             whole = false;
         }
+        requireOpen("verify " + entry.path());
         FileEntry now = node.manifest().get(entry.path());
         if (now == null || !now.version().equals(entry.version())) {
             return Verified.REPLACED;
@@ -310,6 +348,14 @@ public final class LocalFileReplication extends Writes {
         return isThere && !isOther ? Verified.DAMAGED : Verified.MISSING;
     }
 
+    /** Call this after reading the disk, because intact files look missing or damaged once the node has closed it. */
+    private void requireOpen(String action) {
+        if (closed) {
+            throw new IllegalStateException(
+                    "Cannot " + action + ", because node " + node.self() + " is closed, or has removed this group");
+        }
+    }
+
     /** See {@code ReplicatedGroup.surplus}. */
     public Surplus surplus() throws StorageException {
         return node.files().surplus();
@@ -318,7 +364,7 @@ public final class LocalFileReplication extends Writes {
     /** See {@code ReplicatedGroup.acceptManifestAsync}. */
     public CompletableFuture<Void> acceptManifestAsync() {
         CompletableFuture<Void> done = new CompletableFuture<>();
-        track("the acceptance of the manifest", done);
+        track(done);
         var unused = node.writer()
                 .awaitCurrent()
                 .whenCompleteAsync(
@@ -341,7 +387,13 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public List<DeletedFile> deleted(String prefix) {
-        return streamDeleted(prefix).toList();
+        return collect(streamDeleted(prefix));
+    }
+
+    private List<DeletedFile> collect(Stream<DeletedFile> inTrash) {
+        List<DeletedFile> files = inTrash.toList();
+        requireOpen("list the trash");
+        return files;
     }
 
     /** Like {@link #deleted}, but needs little heap. */
@@ -354,7 +406,7 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public List<DeletedFile> versions(String prefix) {
-        return streamVersions(prefix).toList();
+        return collect(streamVersions(prefix));
     }
 
     /** Like {@link #versions}, but needs little heap. */
@@ -451,7 +503,7 @@ public final class LocalFileReplication extends Writes {
     public boolean drain(FileServer server, Duration timeout) throws InterruptedException {
         Deadline deadline = new Deadline(node.scheduler(), timeout);
         boolean quiet = await(() -> underWay() == 0, deadline);
-        server.pause(); // only now, because the holders of a put fetch its bytes from this node
+        server.drain(); // only now, because the holders of a put fetch its bytes from this node
         quiet &= node.puller().drain(deadline.left());
         return await(() -> server.stats().transfers() == 0, deadline) && quiet;
     }
@@ -471,8 +523,7 @@ public final class LocalFileReplication extends Writes {
     public void close() {
         closed = true;
         followers.nodeClosed();
-        node.writer().close();
+        super.close(); // first, or the calls would report the interrupts of their workers
         node.scheduler().close();
-        super.close();
     }
 }

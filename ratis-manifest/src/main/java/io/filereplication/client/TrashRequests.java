@@ -144,21 +144,28 @@ public final class TrashRequests {
             for (Member member : members) {
                 EmptiedTrash result = member.poll();
                 if (result != null) {
-                    results.add(isCurrent || !result.isComplete() ? result : unconfirmed(result));
+                    results.add(isCurrent ? result : unconfirmed(result));
                 }
             }
             return results.size() == members.size() ? List.copyOf(results) : null;
         }
     }
 
-    private static EmptiedTrash unconfirmed(EmptiedTrash result) {
+    private EmptiedTrash unconfirmed(EmptiedTrash result) {
+        String reason = result.isComplete()
+                ? "it may have missed deletes, because no quorum has confirmed the end of the log"
+                : result.reason();
+        String cause = node.writer()
+                .refusal()
+                .map(why -> ". The calling node gets no log entries: " + why.getMessage())
+                .orElse("");
         return new EmptiedTrash(
                 result.member(),
-                Outcome.INCOMPLETE,
-                "it may have missed deletes, because no quorum has confirmed the end of the log",
+                result.isComplete() ? Outcome.INCOMPLETE : result.outcome(),
+                reason + cause,
                 result.files(),
                 result.bytes(),
-                0);
+                result.remainingFiles());
     }
 
     /** The caller's exchange with one member. */
@@ -183,11 +190,16 @@ public final class TrashRequests {
                 receive(sent);
                 sent = null;
             }
+            // A member that has got its token back may still begin to delete until its lease is over.
+            if (result == null && isClosed.getAsBoolean() && (request.getToken() == 0 || silence.isOver())) {
+                String reason = "the calling node " + node.self() + " is closed, or has removed this group";
+                result = new EmptiedTrash(id, Outcome.INCOMPLETE, reason, 0, 0, 0);
+            }
             if (result == null && silence.isOver()) {
                 String reason = failure.isEmpty() ? "it has not responded for " + LEASE.toSeconds() + " s" : failure;
                 result = new EmptiedTrash(id, Outcome.NO_RESPONSE, reason, 0, 0, 0);
             }
-            if (result == null && sent == null) {
+            if (result == null && sent == null && !isClosed.getAsBoolean()) {
                 sent = send();
             }
             return result;
@@ -199,9 +211,7 @@ public final class TrashRequests {
                     .setEmptyTrash(bytes)
                     .setTag(ByteString.copyFrom(credentials.tag(id, bytes.toByteArray())))
                     .build();
-            if (isClosed.getAsBoolean()) {
-                return CompletableFuture.failedFuture(new IllegalStateException("this node is closed"));
-            }
+
             return id.equals(node.self())
                     ? CompletableFuture.completedFuture(handle(message))
                     : transport.send(id, message.toByteString());

@@ -4,6 +4,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.client.TrashRequests;
@@ -41,6 +42,7 @@ import io.filereplication.write.Writer;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -60,6 +62,7 @@ final class GroupFiles {
     final LocalFileReplication replication;
 
     private final Writer writer;
+    private final Supplier<Optional<Problem>> standstill;
     private final LogIdentity histories;
     private final NodeHealth nodeHealth;
     private final PeerHealth health;
@@ -98,6 +101,7 @@ final class GroupFiles {
 
     GroupFiles(GroupContext context, PullerConfig pull, Manifest manifest, LocalFiles store, GroupRaft raft) {
         this.writer = raft.writer;
+        this.standstill = raft::standstill;
         this.histories = raft.histories();
         this.nodeHealth = raft.health;
         SharedParts node = context.node();
@@ -156,9 +160,10 @@ final class GroupFiles {
                 context.newLog());
         removalNotice = new RemovalNotice(context.scheduler(), context.random()::nextLong);
         quorum.requireSecondCopyWhile(removalNotice::isActive);
+        quorum.rejectPutsWhile(fileServer::isDrained);
         if (raft.beside().isPresent()) {
             // The server gets such a group some time after the plugin's start.
-            quorum.awaitFirst(writer.opened(), node.settings.writer().timeout());
+            quorum.awaitFirst(writer.opened(), writer.timeout());
         }
         clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
         Forwarder forwarder = new Forwarder(
@@ -201,6 +206,9 @@ final class GroupFiles {
 
     /** Call this once a second. See {@link WriteQuorum#check} and {@link PeerHealth#olderBuilds}. */
     void poll(Reachability voters) {
+        if (standstill.get().isPresent()) {
+            replication.rejectWhile(standstill);
+        }
         quorum.check(voters.withoutFiles()).ifPresent(nodeHealth::putFailed);
         health.olderBuilds(voters.withoutReport());
         voters.arrange(chain, site);

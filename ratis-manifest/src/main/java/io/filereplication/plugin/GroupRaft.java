@@ -26,8 +26,10 @@ import io.filereplication.status.TermReport;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.time.Scheduler;
 import io.filereplication.write.Writer;
+import io.filereplication.write.WriterSettings;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
@@ -38,6 +40,7 @@ import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -46,6 +49,8 @@ import org.jspecify.annotations.Nullable;
 final class GroupRaft {
     /** Each call of a server whose disk hangs, and each TLS probe of a member that hangs, blocks one worker. */
     private static final int CONNECTION_WORKERS = 64;
+    /** After a shorter silence, a proposal does not check the health of Ratis. */
+    private static final Duration MIN_LEADER_SILENCE = Duration.ofSeconds(5);
 
     final RaftMembership members;
     final Participation participation;
@@ -115,9 +120,10 @@ final class GroupRaft {
                 self,
                 process,
                 manifest,
-                client.log(context::leader, context.server()::get),
+                client.log(this::leader, context.server()::get),
                 scheduler,
-                node.settings.writer());
+                context.callbacks(),
+                writerSettings(node));
         barrier = context.own(new ReadBarrier(
                 // An application's own state machine may change its state after it has advanced the manifest.
                 settings.manifest() == null ? this::termReport : () -> null,
@@ -136,6 +142,11 @@ final class GroupRaft {
                 context.scheduler());
         health = new NodeHealth(
                 () -> ratis.problem().isEmpty() && manifest.stopped() == null, writer::stalledFor, context.scheduler());
+    }
+
+    private static WriterSettings writerSettings(SharedParts node) {
+        Duration timeout = node.parameters.get(WriterSettings.TIMEOUT_PARAMETER, Duration.class);
+        return timeout == null ? node.settings.writer() : node.settings.writer().withTimeout(timeout);
     }
 
     private static LogWitness openWitness(GroupContext context, LocalFiles store) throws StorageException {
@@ -178,6 +189,24 @@ final class GroupRaft {
 
     private Optional<Problem> exclusion() {
         return beside().flatMap(GroupBeside::problem).or(report::exclusion);
+    }
+
+    /** A listener never forgets its leader, so a leader that has been silent for long does not count. */
+    private @Nullable RaftPeerId leader() {
+        boolean isSilent = ratis.silence().compareTo(MIN_LEADER_SILENCE) > 0
+                && ratis.problem()
+                        .filter(problem -> problem.details().code() == Problem.Code.NO_LEADER)
+                        .isPresent();
+        return isSilent ? null : context.leader();
+    }
+
+    /** The reason why this node gets no more log entries until somebody adds or restarts it. */
+    Optional<Problem> standstill() {
+        return ratis.problem().map(RaftHealth.Problem::details).filter(problem -> switch (problem.code()) {
+            case REMOVED, FILE_GROUP_REMOVED -> true;
+            case RAFT_STOPPED -> context.opened() != null && context.running() == null; // and not still starting
+            default -> false;
+        });
     }
 
     private Joining newJoining(Enrollment own) {

@@ -425,7 +425,7 @@ public final class ReplicatedGroup {
      * Prepares a planned stop, so that no work is lost. Stop putting files before you call this method. It waits
      * for this node's puts and registrations, pauses serving and pulling, and waits for the current pulls and
      * responses, at most {@code timeout} in all. Serving and pulling stay paused; see {@link #resumeServing} and {@link
-     * #resumePulling}.
+     * #resumePulling}. Until then, a put whose bytes another voter must fetch is rejected.
      *
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */

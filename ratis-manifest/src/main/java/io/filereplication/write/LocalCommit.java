@@ -97,6 +97,8 @@ final class LocalCommit {
     private final List<PendingFile> files = new ArrayList<>();
 
     private volatile State state = State.OPEN;
+    /** Set by {@link #abort}. */
+    private volatile @Nullable ChangeRefusedException refusal;
 
     // Set when SYNCING begins.
     private Change change;
@@ -123,6 +125,34 @@ final class LocalCommit {
         state = next;
         if (releases) {
             files.forEach(PendingFile::close);
+        }
+        reportAbort();
+    }
+
+    /** Ends the caller's wait with what is known of the change. Any thread may call this. */
+    void abort(ChangeRefusedException why) {
+        refusal = why;
+        reportAbort();
+    }
+
+    /** Follows each write of the two fields that it reads, so a concurrent step and abort cannot miss each other. */
+    private void reportAbort() {
+        ChangeRefusedException why = refusal;
+        if (why == null) {
+            return;
+        }
+        switch (state) {
+            case OPEN, SYNCING, AWAITS_QUORUM -> result.completeExceptionally(why);
+            case AWAITS_COPIES, PUBLISHING ->
+                result.completeExceptionally(registered(draft + " is in the log. " + why.getMessage()));
+            case PROPOSED, ENDED -> {} // the writer or the last step has the result
+        }
+    }
+
+    private void requireNotAborted() throws ChangeRefusedException {
+        ChangeRefusedException why = refusal;
+        if (why != null) {
+            throw why;
         }
     }
 
@@ -157,12 +187,13 @@ final class LocalCommit {
     void begin(Change change, @Nullable BooleanSupplier condition) {
         this.change = change;
         this.condition = condition;
+        become(State.SYNCING);
         beginAttempt();
     }
 
     private void beginAttempt() {
         try {
-            become(State.SYNCING);
+            requireNotAborted();
             counted.clear();
             for (Change.Put put : change.puts()) {
                 if (willKeep(put, node.manifest().get(put.path()))) {
@@ -177,7 +208,7 @@ final class LocalCommit {
             }
             var unused = result.whenComplete((entries, failure) -> held.cancel(false));
             combiner.commit(this);
-        } catch (RuntimeException | Error e) {
+        } catch (ChangeRefusedException | RuntimeException | Error e) {
             fail(e);
         }
     }
@@ -313,8 +344,9 @@ final class LocalCommit {
         try {
             Change safe = change.inRound(requireSafe());
             become(State.PROPOSED);
+            requireNotAborted();
             call = node.writer().submit(safe, isDeferred, result::isDone);
-        } catch (StorageException | RuntimeException | Error e) {
+        } catch (ChangeRefusedException | StorageException | RuntimeException | Error e) {
             fail(e);
             return null;
         }
@@ -343,6 +375,7 @@ final class LocalCommit {
             isRedundant = decision.isRedundant();
             onRegistered(decision);
         } else if (decision.outcome() == Outcome.EXPIRED && !isAbandoned) {
+            become(State.SYNCING);
             // On a worker, because it may block. The present round waits for this attempt; see ExpiredChanges.
             node.scheduler().executeSoon(this::beginAttempt);
         } else if (isAbandoned) {
@@ -391,7 +424,11 @@ final class LocalCommit {
     }
 
     private void failRegistered(String why) {
-        fail(new OutcomeUnknownException(why, CompletableFuture.completedFuture(true)));
+        fail(registered(why));
+    }
+
+    private static OutcomeUnknownException registered(String why) {
+        return new OutcomeUnknownException(why, CompletableFuture.completedFuture(true));
     }
 
     // 6. The puller publishes the kept files.

@@ -9,6 +9,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.manifest.Change;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
 import io.filereplication.store.Recipe;
@@ -315,9 +316,15 @@ final class LocalFileChange extends ChangeDraft {
 
     /** Commits the change, and returns its {@link #result}. {@code condition} is that of {@link io.filereplication.FileReplication#commitIf}. */
     CompletableFuture<List<FileEntry>> submit(@Nullable BooleanSupplier condition) {
-        commit.begin(toChange(node.manifest(), node.clock().instant()), condition);
-        pending.track(this, commit.result);
+        Change change = toChange(node.manifest(), node.clock().instant());
+        track();
+        commit.begin(change, condition);
         return commit.result;
+    }
+
+    /** Lets the change count as under way, and fail when the node rejects calls. Idempotent. */
+    void track() {
+        pending.track(commit.result, commit::abort);
     }
 
     /** See {@link LocalCommit#isRedundant}. */

@@ -1,44 +1,47 @@
 package io.filereplication.write;
 
-import io.filereplication.OutcomeUnknownException;
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.Collections;
-import java.util.LinkedHashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.function.Consumer;
 
-/** The unfinished asynchronous calls of the application. They fail when the node is closed, so nobody waits for ever. Thread-safe. */
+/** Unfinished calls of the application. They fail when the node rejects calls, so nobody waits in vain. Thread-safe. */
 final class PendingCalls {
+    private final Writer writer;
     /** In the order of the calls, so that a simulation can repeat a close. */
-    private final Set<Runnable> aborts = Collections.synchronizedSet(new LinkedHashSet<>());
+    private final Map<CompletableFuture<?>, Consumer<ChangeRefusedException>> aborts =
+            Collections.synchronizedMap(new LinkedHashMap<>());
 
-    private volatile boolean closed;
+    PendingCalls(Writer writer) {
+        this.writer = writer;
+    }
 
-    /** Registers {@code future}, so that it fails if this node is closed before it completes. */
-    void track(Object what, CompletableFuture<?> future) {
-        Runnable abort = () -> future.completeExceptionally(
-                new OutcomeUnknownException("this node was closed: " + what, new CompletableFuture<>()));
-        aborts.add(abort);
-        var unused = future.whenComplete((result, failure) -> aborts.remove(abort));
-        if (closed) {
-            // close() may have run before the action was added.
-            abort.run();
-        }
+    /** Passes the {@link Writer#refusal} to {@code abort}, at least once, if there is one before {@code call} ends. */
+    @SuppressWarnings("CollectionUndefinedEquality") // Calls are compared by identity.
+    void track(CompletableFuture<?> call, Consumer<ChangeRefusedException> abort) {
+        aborts.put(call, abort);
+        var unused = call.whenComplete((result, failure) -> aborts.remove(call));
+        writer.refusal().ifPresent(abort);
     }
 
     int size() {
         return aborts.size();
     }
 
-    /** Fails all unfinished calls, and each later one. */
-    void close() {
-        closed = true;
-        List.copyOf(aborts).forEach(Runnable::run);
+    /** Begins with the newest call, so that a call that consists of others sees their results. */
+    void abort(ChangeRefusedException why) {
+        List<Consumer<ChangeRefusedException>> all = new ArrayList<>(aborts.values());
+        Collections.reverse(all);
+        all.forEach(abort -> abort.accept(why));
     }
 
     /** Waits for a call, and throws its failure as the blocking form of the call does. An interrupt cancels the call. */

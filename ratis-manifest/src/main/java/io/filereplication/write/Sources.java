@@ -1,5 +1,6 @@
 package io.filereplication.write;
 
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileEntry;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.FilePath;
@@ -16,13 +17,12 @@ import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** Makes new files of registered ones, for copies, moves and concatenations. Waits for sources that are still on their way to this node. */
 record Sources(LocalNode node) {
-    /** A call waits at most this long for each source. */
-    private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration POLL = Duration.ofMillis(20);
 
@@ -84,7 +84,7 @@ record Sources(LocalNode node) {
     }
 
     private OpenFile open(FileEntry source) throws IOException, StorageException, InterruptedException {
-        Deadline deadline = new Deadline(node.scheduler(), TIMEOUT);
+        Deadline deadline = new Deadline(node.scheduler(), node.writer().timeout());
         boolean isRequested = false;
         while (true) {
             if (node.files().open(source.path(), source.sha256(), source.sizeBytes())
@@ -100,9 +100,17 @@ record Sources(LocalNode node) {
                 throw new FileNotLocalException(
                         source.version(), "this node's filter excludes it, so use a node that has it");
             }
+            Optional<ChangeRefusedException> refusal = node.writer().refusal();
+            if (refusal.isPresent()) {
+                throw new FileNotLocalException(
+                        source.version(),
+                        "its bytes cannot arrive. " + refusal.get().getMessage());
+            }
             if (deadline.isOver()) {
                 throw new FileNotLocalException(
-                        source.version(), "its bytes did not arrive within " + TIMEOUT.toSeconds() + " s");
+                        source.version(),
+                        "its bytes did not arrive within "
+                                + node.writer().timeout().toSeconds() + " s");
             }
             node.checkMayBlock();
             if (present != null && isRegistered) {

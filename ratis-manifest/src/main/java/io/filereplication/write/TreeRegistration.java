@@ -6,6 +6,7 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.ManifestView;
+import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import io.filereplication.store.LocalFiles;
@@ -18,6 +19,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but each file succeeds or
@@ -50,12 +52,16 @@ final class TreeRegistration implements LocalFiles.Found {
     private long registered;
     private long skipped;
     private long failed;
+    /** The changes that were begun, except those that are known to have had no effect. */
+    private long possiblyMade;
+
+    private @Nullable ChangeRefusedException refusal;
 
     /** Registers files. */
     @FunctionalInterface
     interface Registry {
-        /** Blocks while it hashes the files. Returns a future for each file, in order. */
-        List<CompletableFuture<FileEntry>> register(List<FilePath> paths);
+        /** Hashes the files, and commits them through {@code tree}. Returns a future for each file, in order. */
+        List<CompletableFuture<FileEntry>> register(TreeRegistration tree, List<FilePath> paths);
     }
 
     TreeRegistration(Scheduler scheduler, ManifestView manifest, Registry registry) {
@@ -67,6 +73,39 @@ final class TreeRegistration implements LocalFiles.Found {
     /** Completes when each file was registered, was skipped or has failed. */
     CompletableFuture<TreeResult> done() {
         return done;
+    }
+
+    /** Commits the change of one file. */
+    CompletableFuture<FileEntry> commit(LocalFileChange change) {
+        synchronized (this) {
+            if (refusal != null) {
+                return CompletableFuture.failedFuture(refusal);
+            }
+            possiblyMade++;
+        }
+        var unused = change.result().whenComplete((entries, failure) -> ended(failure));
+        return change.submit(null).thenApply(entries -> entries.get(0));
+    }
+
+    private synchronized void ended(@Nullable Throwable failure) {
+        if (failure != null && !(failure instanceof OutcomeUnknownException)) {
+            possiblyMade--;
+        }
+    }
+
+    /** Fails the registration: with {@code why} if it has had no effect, and otherwise with an unknown outcome. */
+    void abort(ChangeRefusedException why) {
+        boolean hasNoEffect;
+        synchronized (this) {
+            refusal = why;
+            hasNoEffect = possiblyMade == 0;
+        }
+        String partial = "a part of the tree may be registered. " + why.getMessage();
+        done.completeExceptionally(
+                hasNoEffect
+                        ? why
+                        : new OutcomeUnknownException(
+                                partial, CompletableFuture.failedFuture(Writer.undecidable(partial))));
     }
 
     /** Adds a file before {@link #begin}. */
@@ -119,7 +158,7 @@ final class TreeRegistration implements LocalFiles.Found {
         }
         List<CompletableFuture<FileEntry>> files;
         try {
-            files = registry.register(batch);
+            files = registry.register(this, batch);
         } catch (RuntimeException e) {
             done.completeExceptionally(e);
             throw e;

@@ -7,7 +7,9 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
@@ -17,6 +19,7 @@ import io.filereplication.manifest.Session;
 import io.filereplication.metrics.ClientNumbers;
 import io.filereplication.metrics.DurationHistogram;
 import io.filereplication.time.Backoff;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;
 import java.io.IOException;
@@ -30,10 +33,12 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
@@ -66,11 +71,13 @@ public final class Writer implements AutoCloseable {
     private static final Duration AFTER_SUCCESS = Duration.ofSeconds(1);
     private static final Duration MAX_PAUSE = Duration.ofSeconds(5);
     private static final Duration ROUND_POLL = Duration.ofMillis(50);
+    private static final Duration LEADER_POLL = Duration.ofMillis(10);
 
     private final NodeId self;
     private final Manifest manifest;
     private final Log log;
     private final Scheduler scheduler;
+    private final Callbacks callbacks;
     private final WriterSettings settings;
     private final NodeLog messages;
     private final CompletableFuture<Void> opened = new CompletableFuture<>();
@@ -78,6 +85,9 @@ public final class Writer implements AutoCloseable {
     private final LongAdder proposals = new LongAdder();
     private final LongAdder failures = new LongAdder();
     private final DurationHistogram latency = new DurationHistogram();
+
+    /** See {@link #rejectWhile}. */
+    private volatile Supplier<Optional<Problem>> standstill = Optional::empty;
 
     // Guarded by this object. The lock is never held across I/O or a callback.
     private final WriterSession session;
@@ -104,6 +114,9 @@ public final class Writer implements AutoCloseable {
     /** The time when the entry in flight was made. */
     private long inFlightSinceNanos;
 
+    /** True if the waiting calls were last held back because there is no leader. */
+    private boolean awaitsLeader;
+
     private boolean started;
     private boolean closed;
     private boolean expiring;
@@ -118,14 +131,27 @@ public final class Writer implements AutoCloseable {
          * @return the manifest's reply
          */
         ByteString propose(ByteString entry) throws IOException;
+
+        /** Returns false if no entry can be sent now. Changes then stay queued, so a timeout has a known outcome. */
+        default boolean hasLeader() {
+            return true;
+        }
     }
 
     /** Creates a writer for the node {@code self}. {@code manifest} is this node's copy. Writes nothing before {@link #start}. */
-    public Writer(NodeId self, UUID process, Manifest manifest, Log log, Scheduler scheduler, WriterSettings settings) {
+    public Writer(
+            NodeId self,
+            UUID process,
+            Manifest manifest,
+            Log log,
+            Scheduler scheduler,
+            Callbacks callbacks,
+            WriterSettings settings) {
         this.self = self;
         this.manifest = manifest;
         this.log = log;
         this.scheduler = scheduler;
+        this.callbacks = callbacks;
         this.settings = settings;
         this.messages = NodeLog.of(self, manifest.group(), scheduler);
         this.session = new WriterSession(self, process);
@@ -226,10 +252,59 @@ public final class Writer implements AutoCloseable {
         return add(new Pending(0, format), false);
     }
 
+    /** The time after which a call without a result fails. */
+    public Duration timeout() {
+        return settings.timeout();
+    }
+
+    /** The reason why each call fails at once: this writer has ended, or {@link #rejectWhile} applies. */
+    public Optional<ChangeRefusedException> refusal() {
+        synchronized (this) {
+            if (closed || session.isReplaced()) {
+                return Optional.of(ended());
+            }
+        }
+        Optional<Problem> problem = standstill.get();
+        if (problem.isEmpty()) {
+            standstill = Optional::empty;
+        }
+        return problem.map(obstacle -> rejected(Reason.NOT_SENT, obstacle.sentence()));
+    }
+
+    /**
+     * Fails the unfinished calls on this thread, and later ones until {@code obstacle} no longer keeps the log from
+     * this node. The entry in flight stays in flight, because a removed node may be added again. Repeat this call while
+     * the obstacle lasts, because it can miss a concurrent one.
+     */
+    void rejectWhile(Supplier<Optional<Problem>> obstacle) {
+        standstill = obstacle;
+        refusal().ifPresent(why -> {
+            synchronized (this) {
+                inFlight.stream()
+                        .filter(call -> !call.response.isDone())
+                        .forEach(call -> results.add(() -> call.unanswered(Reasons.of(why), why)));
+                rejectWaiting(why);
+                notifyAll();
+            }
+            deliver();
+        });
+    }
+
+    /** Returns the failure of {@link OutcomeUnknownException#later} for an outcome that this process never learns. */
+    static IOException undecidable(String why) {
+        return new IOException("This process cannot tell whether the change was made: " + why
+                + ". To find out, call awaitCurrent and read its paths on this node after its restart."
+                + " Other members can tell only whether it has been made so far");
+    }
+
     /** A submitted call. */
-    public static final class Pending {
+    public final class Pending {
         private final CompletableFuture<ChangeResult> response = new CompletableFuture<>();
         private final CompletableFuture<ChangeResult> decided = new CompletableFuture<>();
+        /** Unlike {@link #decided}, whose failure releases the bytes, this fails if the outcome stays unknown. */
+        private final CompletableFuture<Boolean> isMade =
+                decided.handle((result, rejected) -> result != null && result.outcome() == Outcome.DONE);
+
         private final @Nullable Change change;
         private final LogEntries.@Nullable Encoded encoded;
         private final long endsRound;
@@ -284,9 +359,16 @@ public final class Writer implements AutoCloseable {
             return this;
         }
 
-        private void unknown(String why) {
-            response.completeExceptionally(new OutcomeUnknownException(
-                    why, decided.handle((result, rejected) -> result != null && result.outcome() == Outcome.DONE)));
+        private boolean isBarrier() {
+            return change == null && endsRound == 0 && enablesFormat == 0;
+        }
+
+        /** Fails a call that was sent. A barrier changes nothing, so its outcome is never unknown. */
+        private void unanswered(String why, ChangeRefusedException ofBarrier) {
+            response.completeExceptionally(
+                    isBarrier()
+                            ? ofBarrier
+                            : new OutcomeUnknownException(why, isMade, ours -> callbacks.handOver(ours, made -> made)));
         }
 
         private void decide(ChangeResult result) {
@@ -296,6 +378,10 @@ public final class Writer implements AutoCloseable {
     }
 
     private Pending add(Pending call, boolean isDeferred) {
+        Optional<ChangeRefusedException> refusal = refusal();
+        if (refusal.isPresent()) {
+            return call.reject(refusal.get());
+        }
         synchronized (this) {
             boolean hasCapacity;
             try {
@@ -376,7 +462,7 @@ public final class Writer implements AutoCloseable {
     private ChangeRefusedException ended() {
         return session.isReplaced()
                 ? rejected(Reason.REPLACED, "A newer process of node " + self + " has taken over. Stop this process")
-                : rejected(Reason.CLOSED, "Node " + self + " is closed");
+                : rejected(Reason.CLOSED, "Node " + self + " is closed, or has removed this group");
     }
 
     /** Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock held. */
@@ -400,9 +486,10 @@ public final class Writer implements AutoCloseable {
     /** Sends entries one after another, until there are none left or an entry needs a pause before it is sent again. */
     private void send() {
         while (true) {
+            boolean hasLeader = log.hasLeader();
             ByteString entry;
             synchronized (this) {
-                entry = next();
+                entry = next(hasLeader);
                 sending = entry != null;
                 if (entry == null) {
                     return;
@@ -429,11 +516,16 @@ public final class Writer implements AutoCloseable {
     }
 
     /** Returns the entry to send: the one in flight, or a new one. Null if there is nothing to send. */
-    private @Nullable ByteString next() {
+    private @Nullable ByteString next(boolean hasLeader) {
         if (closed) {
             return null;
         }
-        List<Pending> calls = session.isOpen() && !session.isBusy() && isDue ? takeWaiting() : List.of();
+        boolean isReady = session.isOpen() && !session.isBusy() && isDue && !waiting.isEmpty();
+        awaitsLeader = isReady && !hasLeader;
+        if (awaitsLeader) {
+            nextTurn = scheduler.schedule(LEADER_POLL, this::sendSoon);
+        }
+        List<Pending> calls = isReady && hasLeader ? takeWaiting() : List.of();
         if (!calls.isEmpty()) {
             List<LogEntries.Encoded> changes = new ArrayList<>();
             long endsRound = 0;
@@ -565,23 +657,30 @@ public final class Writer implements AutoCloseable {
             inFlight = List.of();
             isDue = true;
         } else {
-            takeInFlight()
-                    .forEach(call -> results.add(() ->
-                            call.unknown("the manifest dropped this node's session before the result was known here")));
+            String why = "the manifest dropped this node's session before the result was known here";
+            giveUpInFlight(why, rejected(Reason.NOT_SENT, "Try again: " + why));
+        }
+    }
+
+    private void giveUpInFlight(String why, ChangeRefusedException ofBarrier) {
+        for (Pending call : takeInFlight()) {
+            results.add(() -> {
+                call.isMade.completeExceptionally(undecidable(why));
+                call.unanswered(why, ofBarrier);
+            });
         }
     }
 
     private void replace() {
-        takeInFlight().forEach(call -> results.add(() -> call.unknown("a newer process of this node has taken over")));
-        rejectWaiting();
+        giveUpInFlight("a newer process of this node has taken over", ended());
+        rejectWaiting(ended());
         results.add(() -> {
             messages.error(LOG, "a newer process of this node has taken over; this process changes no more files");
             replaced.complete(null);
         });
     }
 
-    private void rejectWaiting() {
-        ChangeRefusedException why = ended();
+    private void rejectWaiting(ChangeRefusedException why) {
         waiting.forEach(call -> results.add(() -> call.reject(why)));
         release(waiting);
         waiting.clear();
@@ -672,6 +771,8 @@ public final class Writer implements AutoCloseable {
     private synchronized void expire() {
         long now = scheduler.nanoTime();
         String time = settings.timeout().toMillis() + " ms";
+        String noEntry =
+                "The log accepted no entry of this node within " + time + ". Check that the group has a leader";
         List<Pending> unsent = new ArrayList<>();
         while (!waiting.isEmpty() && waiting.element().deadline - now <= 0) {
             unsent.add(waiting.remove());
@@ -681,7 +782,7 @@ public final class Writer implements AutoCloseable {
             String why = call.endsRound > 0 && manifest.isRoundAwaited()
                     ? "The round has waited " + time
                             + " for a change that had expired. Try again when that change has ended"
-                    : "The log accepted no entry of this node within " + time + ". Check that the group has a leader";
+                    : noEntry;
             results.add(() -> call.reject(rejected(Reason.NOT_SENT, why)));
         }
         long next = Long.MAX_VALUE;
@@ -690,7 +791,7 @@ public final class Writer implements AutoCloseable {
             if (left > 0) {
                 next = Math.min(next, left);
             } else if (!call.response.isDone()) {
-                results.add(() -> call.unknown("no answer came within " + time));
+                results.add(() -> call.unanswered("no answer came within " + time, rejected(Reason.NOT_SENT, noEntry)));
             }
         }
         if (!waiting.isEmpty()) {
@@ -715,7 +816,7 @@ public final class Writer implements AutoCloseable {
         if (!inFlight.isEmpty()) {
             return Duration.ofNanos(now - inFlightSinceNanos);
         }
-        return session.isOpen() || waiting.isEmpty()
+        return (session.isOpen() && !awaitsLeader) || waiting.isEmpty()
                 ? Duration.ZERO
                 : settings.timeout().minusNanos(waiting.element().deadline - now);
     }
@@ -739,8 +840,8 @@ public final class Writer implements AutoCloseable {
                 return;
             }
             closed = true;
-            takeInFlight().forEach(call -> results.add(() -> call.unknown("node " + self + " was closed")));
-            rejectWaiting();
+            giveUpInFlight("node " + self + " was closed", ended());
+            rejectWaiting(ended());
             nextTurn.cancel();
             if (sender != null) {
                 sender.interrupt();

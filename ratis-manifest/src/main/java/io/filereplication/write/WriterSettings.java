@@ -14,6 +14,9 @@ public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int
     /** Ratis's limit for one log entry, less the bytes that Ratis adds. */
     public static final int MAX_ENTRY_BYTES = 4_000_000;
 
+    /** Tests replace the timeout with a {@link Duration} under this key in the server's {@code Parameters}. */
+    public static final String TIMEOUT_PARAMETER = WriterSettings.class.getName() + ".timeout";
+
     public WriterSettings {
         range("maxPendingOperations", maxPendingOperations, 1, Integer.MAX_VALUE);
         range("maxEntryBytes", maxEntryBytes, 16 * 1024, MAX_ENTRY_BYTES);
@@ -30,6 +33,10 @@ public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int
     /** At most 100,000 operations and 64 MiB pending, log entries of up to 4 MB, and a timeout of 30 s. */
     public static WriterSettings defaults() {
         return new WriterSettings(100_000, 64L << 20, MAX_ENTRY_BYTES, Duration.ofSeconds(30));
+    }
+
+    public WriterSettings withTimeout(Duration other) {
+        return new WriterSettings(maxPendingOperations, maxPendingBytes, maxEntryBytes, other);
     }
 
     /** Returns a copy with log entries of at most {@code bytes}. */

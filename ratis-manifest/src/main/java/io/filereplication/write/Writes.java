@@ -6,6 +6,7 @@ import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication;
+import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Scheduler;
@@ -14,9 +15,11 @@ import java.nio.channels.ReadableByteChannel;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /** The calls of {@link FileReplication} that change files, on a real node. Each makes a {@link LocalFileChange}. Thread-safe. */
@@ -27,12 +30,16 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     protected final LocalNode node;
     protected final Supplier<CompletableFuture<Void>> barrier;
     private final Combiner combiner;
-    private final PendingCalls pending = new PendingCalls();
+    private final PendingCalls pending;
+    /** The calls and steps that do not count as {@link #underWay}. */
+    private final PendingCalls waits;
 
     /** {@code barrier} implements {@link FileReplication#awaitCurrent}. {@code batches} runs the {@link Combiner}; the caller closes it. */
     protected Writes(LocalNode node, Supplier<CompletableFuture<Void>> barrier, Scheduler batches) {
         this.node = node;
         this.barrier = barrier;
+        this.pending = new PendingCalls(node.writer());
+        this.waits = new PendingCalls(node.writer());
         this.combiner = new Combiner(node.writeQuorum(), node.writer(), barrier, batches);
     }
 
@@ -67,18 +74,32 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     @Override
     public FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
-        node.checkMayBlock();
-        try (FileChange change = begin()) {
-            return change.put(path, source, attributes).commit().get(0);
-        }
+        return commit(change -> change.put(path, source, attributes));
     }
 
     @Override
     public FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
+        return commit(change -> change.put(path, source, attributes));
+    }
+
+    /** Fills a change of one file, and commits it. */
+    private FileEntry commit(Filling filling) throws IOException, StorageException, InterruptedException {
         node.checkMayBlock();
+        requireWritable();
         try (FileChange change = begin()) {
-            return change.put(path, source, attributes).commit().get(0);
+            filling.fill(change);
+            return change.commit().get(0);
+        } catch (StorageException e) {
+            requireWritable(); // the disk is intact if the node has closed it
+            throw e;
+        }
+    }
+
+    private void requireWritable() throws ChangeRefusedException {
+        Optional<ChangeRefusedException> refusal = node.writer().refusal();
+        if (refusal.isPresent()) {
+            throw refusal.get();
         }
     }
 
@@ -94,9 +115,10 @@ public abstract class Writes implements FileReplication, AutoCloseable {
 
     /** Fills a change of one file on a worker, and commits it. */
     private CompletableFuture<FileEntry> commitAsync(FilePath path, Filling filling) {
+        Objects.requireNonNull(path, "path");
         LocalFileChange change = begin();
         CompletableFuture<List<FileEntry>> result = change.result();
-        pending.track(path.toString(), result);
+        change.track();
         execute(result, () -> {
             try (change) {
                 if (!result.isDone()) {
@@ -115,9 +137,9 @@ public abstract class Writes implements FileReplication, AutoCloseable {
 
     @Override
     public CompletableFuture<TreeResult> registerTreeAsync(String prefix, Attributes attributes) {
-        TreeRegistration tree =
-                new TreeRegistration(node.scheduler(), node.manifest(), paths -> registerPlaced(paths, attributes));
-        pending.track("a tree below '" + prefix + "'", tree.done());
+        TreeRegistration tree = new TreeRegistration(
+                node.scheduler(), node.manifest(), (self, paths) -> registerPlaced(self, paths, attributes));
+        pending.track(tree.done(), tree::abort);
         execute(tree.done(), () -> {
             try {
                 node.files().unpublished(prefix, tree);
@@ -130,14 +152,15 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     }
 
     /** Registers each file by a change of its own. The changes share log entries. */
-    private List<CompletableFuture<FileEntry>> registerPlaced(List<FilePath> paths, Attributes attributes) {
+    private List<CompletableFuture<FileEntry>> registerPlaced(
+            TreeRegistration tree, List<FilePath> paths, Attributes attributes) {
         return node.files().keepPlaced(paths).stream()
                 .map(placed -> {
                     try (LocalFileChange change = begin()) {
                         change.partOfTree()
                                 .add(placed.orThrow(), attributes)
                                 .expect(placed.orThrow().path(), null);
-                        return change.submit(null).thenApply(entries -> entries.get(0));
+                        return tree.commit(change);
                     } catch (StorageException | RuntimeException e) {
                         return CompletableFuture.<FileEntry>failedFuture(e);
                     }
@@ -171,9 +194,9 @@ public abstract class Writes implements FileReplication, AutoCloseable {
         CompletableFuture<Void> seen =
                 node.manifest().get(path) != null ? CompletableFuture.completedFuture(null) : barrier.get();
         CompletableFuture<Boolean> done = new CompletableFuture<>();
-        var unused = seen.thenComposeAsync(current -> deletePresent(path, 0, done), node.scheduler()::executeSoon)
+        var unused = seen.thenCompose(current -> onWorker(() -> deletePresent(path, 0, done)))
                 .handle((was, failure) -> failure == null ? done.complete(was) : done.completeExceptionally(failure));
-        pending.track("the delete of " + path, done);
+        pending.track(done, why -> {}); // only its present step knows if the delete was sent
         return node.handOver(done);
     }
 
@@ -194,18 +217,46 @@ public abstract class Writes implements FileReplication, AutoCloseable {
             var unused = call.whenComplete((was, failure) -> change.result().cancel(false));
             return change.submit(null)
                     .thenApply(none -> !change.isRedundant())
-                    .exceptionallyComposeAsync(
-                            failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
-                                            && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
-                                    ? deletePresent(path, conflicts + 1, call)
-                                    : CompletableFuture.failedFuture(failure),
-                            node.scheduler()::executeSoon);
+                    .exceptionallyCompose(failure -> Reasons.unwrap(failure) instanceof ChangeRefusedException rejected
+                                    && rejected.reason() == ChangeRefusedException.Reason.CONFLICT
+                            ? onWorker(() -> deletePresent(path, conflicts + 1, call))
+                            : CompletableFuture.failedFuture(failure));
         }
     }
 
-    /** Lets {@code call} count as under way, and fail if this node is closed first. */
-    protected void track(String what, CompletableFuture<?> call) {
-        pending.track(what, call);
+    /** Runs {@code step} on a worker. Fails if the node rejects calls first, because a closed scheduler drops tasks. */
+    private <T> CompletableFuture<T> onWorker(Supplier<CompletableFuture<T>> step) {
+        CompletableFuture<Void> turn = new CompletableFuture<>();
+        CompletableFuture<T> result = turn.thenCompose(begun -> step.get());
+        waits.track(turn, turn::completeExceptionally);
+        node.scheduler().executeSoon(() -> turn.complete(null));
+        return result;
+    }
+
+    /** Lets a call that sends no change count as under way, and fail when the node rejects calls. */
+    protected void track(CompletableFuture<?> call) {
+        pending.track(call, call::completeExceptionally);
+    }
+
+    /** Runs {@code abort} if the node rejects calls before {@code wait} completes. */
+    protected void trackWait(CompletableFuture<?> wait, Consumer<ChangeRefusedException> abort) {
+        waits.track(wait, abort);
+    }
+
+    /** Fails the calls that need the log or a member; see {@link Writer#rejectWhile}. Never blocks. */
+    public void rejectWhile(Supplier<Optional<Problem>> standstill) {
+        // On another thread, because a change that fails deletes its files.
+        node.callbacks().own().execute(() -> {
+            node.writer().rejectWhile(standstill);
+            abortCalls();
+        });
+    }
+
+    private void abortCalls() {
+        node.writer().refusal().ifPresent(why -> {
+            pending.abort(why);
+            waits.abort(why);
+        });
     }
 
     /** The number of unfinished calls that change files. */
@@ -216,6 +267,7 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     /** Fails all unfinished calls, and each later one. */
     @Override
     public void close() {
-        pending.close();
+        node.writer().close();
+        abortCalls();
     }
 }

@@ -119,7 +119,14 @@ public final class OneNodesFiles {
         PullerPeers peers = new PullerPeers(new Nobody(), (origin, path) -> List.of(), () -> Set.of(SELF));
         PullerConfig config =
                 PullerConfig.defaults().selfNodeId(SELF).filter(filter).build();
-        writer = new Writer(SELF, UUID.randomUUID(), log.manifest, log, time, WriterSettings.defaults());
+        writer = new Writer(
+                SELF,
+                UUID.randomUUID(),
+                log.manifest,
+                log,
+                time,
+                new Callbacks(Runnable::run),
+                WriterSettings.defaults());
         puller = new Puller(
                 config,
                 log.manifest,

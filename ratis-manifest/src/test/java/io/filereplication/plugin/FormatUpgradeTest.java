@@ -11,6 +11,7 @@ import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.Session;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.upgrade.FormatUpgrade;
 import io.filereplication.write.Writer;
@@ -59,6 +60,7 @@ final class FormatUpgradeTest {
                 manifest,
                 entry -> propose(entry, format),
                 scheduler,
+                new Callbacks(Runnable::run),
                 WriterSettings.defaults());
         upgrade = new FormatUpgrade(
                 manifest,

@@ -213,7 +213,14 @@ final class Life {
         files = world.variant().files(new WatchedFiles(node, opened), node);
         PeerHealth health = new PeerHealth(scheduler);
         Membership members = membership(voters -> {});
-        writer = new Writer(node.id(), writerId, manifest, raft, pool(Writer.WORKERS), WriterSettings.defaults());
+        writer = new Writer(
+                node.id(),
+                writerId,
+                manifest,
+                raft,
+                pool(Writer.WORKERS),
+                new Callbacks(Runnable::run),
+                WriterSettings.defaults());
         AuthenticatedFetcher real = makeFetcher(health, random);
         WatchedFetcher watched = new WatchedFetcher(this, world.variant().fetcher(real, node));
         fetcher = watched;

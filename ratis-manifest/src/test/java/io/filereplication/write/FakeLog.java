@@ -55,6 +55,7 @@ public final class FakeLog implements Writer.Log {
     public final List<ByteString> proposals = new ArrayList<>();
 
     public Fate otherwise = Fate.ANSWERED;
+    public boolean hasLeader = true;
     /** Runs once during the next proposal. */
     public Runnable meanwhile = () -> {};
     /** Stops this node from applying log entries. */
@@ -90,6 +91,11 @@ public final class FakeLog implements Writer.Log {
             case LOST -> {}
         }
         throw new IOException("lost on purpose");
+    }
+
+    @Override
+    public boolean hasLeader() {
+        return hasLeader;
     }
 
     /** Commits an entry of any node. Returns the leader's reply. */

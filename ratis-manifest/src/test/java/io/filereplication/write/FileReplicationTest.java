@@ -714,7 +714,7 @@ final class FileReplicationTest {
     @Test
     void registeringATreeGoesOnWhenNoWorkerHasRoomForAWhile() {
         List<CompletableFuture<FileEntry>> asked = new ArrayList<>();
-        TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, paths -> {
+        TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, (self, paths) -> {
             List<CompletableFuture<FileEntry>> answers = paths.stream()
                     .map(path -> new CompletableFuture<FileEntry>())
                     .toList();
@@ -745,7 +745,7 @@ final class FileReplicationTest {
     void aTreeOfLargeFilesHoldsUpNoOtherChange() {
         CompletableFuture<FileEntry> hashed = new CompletableFuture<>();
         try (ThreadScheduler workers = new ThreadScheduler("client", LocalNode.WORKERS)) {
-            TreeRegistration tree = new TreeRegistration(workers, node.log.manifest, paths -> {
+            TreeRegistration tree = new TreeRegistration(workers, node.log.manifest, (self, paths) -> {
                 FileEntry unused = hashed.join();
                 return List.of(hashed);
             });

@@ -14,6 +14,7 @@ import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Sha256;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Outcome;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.write.FakeLog.Fate;
 import io.filereplication.write.Writer.Pending;
@@ -64,6 +65,7 @@ final class WriterFaultsTest {
                 log.manifest,
                 log,
                 time,
+                new Callbacks(Runnable::run),
                 new WriterSettings(10_000, 1 << 20, 16 * 1024, Duration.ofSeconds(30)));
         private final Map<FilePath, Pending> changes = new HashMap<>();
         private final List<CompletableFuture<Void>> reads = new ArrayList<>();

@@ -12,12 +12,14 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Problem;
 import io.filereplication.Sha256;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.Change.Expected;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Outcome;
 import io.filereplication.manifest.Session;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.write.FakeLog.Fate;
 import io.filereplication.write.Writer.Pending;
@@ -27,6 +29,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
@@ -46,7 +49,8 @@ final class WriterTest {
 
     private final ManualScheduler time = new ManualScheduler();
     private final FakeLog log = new FakeLog();
-    private final Writer writer = new Writer(SELF, new UUID(1, 1), log.manifest, log, time, SETTINGS);
+    private final Writer writer =
+            new Writer(SELF, new UUID(1, 1), log.manifest, log, time, new Callbacks(Runnable::run), SETTINGS);
 
     private void open() {
         writer.start();
@@ -145,7 +149,14 @@ final class WriterTest {
 
     @Test
     void anEntryHoldsAboutAMegabyteOfChangesThatShareIt() throws Exception {
-        Writer large = new Writer(OTHER, new UUID(2, 2), log.manifest, log, time, WriterSettings.defaults());
+        Writer large = new Writer(
+                OTHER,
+                new UUID(2, 2),
+                log.manifest,
+                log,
+                time,
+                new Callbacks(Runnable::run),
+                WriterSettings.defaults());
         List<Pending> all = new ArrayList<>();
         for (int i = 0; i < 6_000; i++) {
             all.add(large.submit(put("d".repeat(200) + "/" + "f".repeat(200) + i)));
@@ -605,7 +616,47 @@ final class WriterTest {
         CompletableFuture<Void> call = awaitCurrent();
         time.advance(TIMEOUT);
 
-        assertThat(failure(call)).isInstanceOf(OutcomeUnknownException.class);
+        assertThat(failure(call))
+                .isInstanceOfSatisfying(
+                        ChangeRefusedException.class,
+                        e -> assertThat(e.reason()).isEqualTo(Reason.NOT_SENT));
+    }
+
+    @Test
+    void aChangeIsNotSentWhileThereIsNoLeader() throws Exception {
+        open();
+        log.hasLeader = false;
+        Pending expired = submit(put("a"));
+        time.advance(TIMEOUT);
+        Pending next = submit(put("b"));
+        log.hasLeader = true;
+        time.advance(Duration.ofMillis(10));
+
+        assertRefused(expired, Reason.NOT_SENT);
+        assertThat(next.response()).isCompleted();
+        assertThat(log.leader.get(FilePath.of("a"))).isNull();
+    }
+
+    @Test
+    void aRemovedNodeRejectsCallsUntilItIsAddedAgain() throws Exception {
+        open();
+        log.otherwise = Fate.LOST;
+        Pending sent = submit(put("a"));
+        time.runReady();
+        Pending queued = submit(put("b"));
+        writer.rejectWhile(() ->
+                Optional.of(Problem.Code.REMOVED.problem("removed")).filter(removed -> log.otherwise == Fate.LOST));
+
+        CompletableFuture<Boolean> later = ((OutcomeUnknownException) failure(sent.response())).later();
+        assertRefused(queued, Reason.NOT_SENT);
+        assertRefused(submit(put("c")), Reason.NOT_SENT);
+
+        log.otherwise = Fate.ANSWERED;
+        Pending next = submit(put("d"));
+        time.advance(Duration.ofSeconds(1));
+
+        assertThat(later).isCompletedWithValue(true);
+        assertThat(next.response()).isCompleted();
     }
 
     // Rounds.

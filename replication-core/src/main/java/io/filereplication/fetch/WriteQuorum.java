@@ -12,6 +12,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import io.filereplication.wire.Protocol;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -77,10 +78,14 @@ public final class WriteQuorum {
     /** A request without progress for this long is reported. On a slow link, one chunk takes seconds. */
     private static final Duration STALLED = Duration.ofSeconds(10);
 
+    /** A drained node serves no file, so it waits only this long for a member that may have the bytes already. */
+    private static final Duration DRAINED_TIMEOUT = Duration.ofSeconds(1);
+
     private final NodeId self;
     private final Membership membership;
     private volatile Supplier<CompletableFuture<?>> start = () -> CompletableFuture.completedFuture(null);
     private volatile BooleanSupplier isVoterLeaving = () -> false;
+    private volatile BooleanSupplier isDrained = () -> false;
     private final ManifestView manifest;
     private final Peers peers;
     private final PeerResolver order;
@@ -143,6 +148,9 @@ public final class WriteQuorum {
 
         private final CompletableFuture<Long> held = new CompletableFuture<>();
         private final List<Wanted> files = new ArrayList<>();
+
+        /** While this is true, the need waits for silent members without a limit. */
+        private BooleanSupplier hasOwnTimeout = () -> false;
 
         // Guarded by the quorum.
         private final Map<NodeId, String> reasons = new TreeMap<>();
@@ -309,6 +317,19 @@ public final class WriteQuorum {
     }
 
     /**
+     * Like {@link #hold(List, int, boolean)}, for a caller that cancels the result after its own timeout. While the
+     * file {@code isRegistered}, the result fails only if too few voters want the file.
+     */
+    public CompletableFuture<Long> holdUntilCancelled(
+            FileToHold file, int copies, boolean isHere, BooleanSupplier isRegistered) {
+        Need need = new Need(copies, false, false);
+        need.hasOwnTimeout = isRegistered;
+        need.add(file, isHere);
+        var unused = hold(List.of(need));
+        return need.held;
+    }
+
+    /**
      * Makes a quorum hold the files of several changes. The needs share their requests, but each has its own result. Never blocks.
      *
      * @return completes when waiting for the remaining needs would delay the others: a response has given a need its quorum, or each reachable
@@ -333,6 +354,11 @@ public final class WriteQuorum {
     /** Raises a quorum of one to two while {@code isVoterLeaving}, which must not block. */
     public void requireSecondCopyWhile(BooleanSupplier isVoterLeaving) {
         this.isVoterLeaving = isVoterLeaving;
+    }
+
+    /** Fails the puts that the members must fetch from this node while it {@code isDrained}, which must not block. */
+    public void rejectPutsWhile(BooleanSupplier isDrained) {
+        this.isDrained = isDrained;
     }
 
     private int copies(Need need, Set<NodeId> voters) {
@@ -768,17 +794,26 @@ public final class WriteQuorum {
 
     /** Fails the need if the file can no longer reach its quorum. */
     private void failIfHopeless(Wanted wanted) {
-        TooFewCopiesException failure = null;
+        boolean isUnserved = wanted.need.isPut && isDrained.getAsBoolean();
+        boolean hasOwnTimeout = wanted.need.hasOwnTimeout.getAsBoolean();
+        if (hasOwnTimeout && !membership.members().contains(self)) {
+            return; // the need begins again when this node knows the voters
+        }
+        IOException failure = null;
         synchronized (this) {
             Need need = wanted.need;
             int possible = wanted.next.size();
             for (HoldRequest request : wanted.requests) {
-                possible += mayHold(request) ? 1 : 0;
+                boolean counts = hasOwnTimeout ? !request.isRejected : mayHold(request, isUnserved);
+                possible += counts ? 1 : 0;
             }
             if (!wanted.isOver() && possible < wanted.needed) {
                 int here = here(wanted, need.voters);
-                failure = new TooFewCopiesException(
-                        wanted.file.path(), here + wanted.needed, here + possible, reasons(wanted));
+                // If the group is too small, no member is at fault.
+                Map<NodeId, String> reasons = here + wanted.needed > need.voters.size() ? Map.of() : reasons(wanted);
+                failure = isUnserved
+                        ? drained(wanted.file)
+                        : new TooFewCopiesException(wanted.file.path(), here + wanted.needed, here + possible, reasons);
             }
         }
         if (failure != null && !followVoters(wanted)) {
@@ -796,9 +831,18 @@ public final class WriteQuorum {
                 Map.of());
     }
 
-    private boolean mayHold(HoldRequest request) {
-        boolean isAlive =
-                isRecent(request.progressNanos) || (request.awaitsTurn() && isRecent(request.member.progressNanos));
+    private ChangeRefusedException drained(FileToHold file) {
+        return new ChangeRefusedException(
+                ChangeRefusedException.Reason.NOT_SENT,
+                file.path() + " cannot be replicated, because " + self
+                        + " is drained and serves no files. Call resumeServing and resumePulling, or use another member",
+                Map.of());
+    }
+
+    private boolean mayHold(HoldRequest request, boolean isUnserved) {
+        boolean isAlive = isUnserved
+                ? isWithin(DRAINED_TIMEOUT, request.progressNanos)
+                : isRecent(request.progressNanos) || (request.awaitsTurn() && isRecent(request.member.progressNanos));
         // Established connections may still work where a firewall drops new ones.
         boolean isBlocked = blocked.containsKey(request.member.id)
                 && !isWithin(BLOCKED_TIMEOUT, request.wanted.need.begunNanos)

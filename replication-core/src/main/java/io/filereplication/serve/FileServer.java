@@ -67,6 +67,7 @@ public final class FileServer implements AutoCloseable {
     private final NodeLog log;
     private final String name;
     private volatile boolean paused;
+    private volatile boolean isDrained;
     private volatile boolean closed;
 
     /**
@@ -347,8 +348,20 @@ public final class FileServer implements AutoCloseable {
         }
     }
 
+    /** Like {@link #pause}, before a planned stop. */
+    public void drain() {
+        pause();
+        isDrained = true;
+    }
+
+    /** Returns true from {@link #drain} until {@link #resume}. */
+    public boolean isDrained() {
+        return isDrained;
+    }
+
     /** Ends {@link #pause}. Idempotent. */
     public void resume() {
+        isDrained = false;
         if (paused) {
             paused = false;
             log.info(LOG, "serving has resumed");

@@ -1,6 +1,7 @@
 package io.filereplication.time;
 
 import java.time.Duration;
+import java.util.concurrent.TimeUnit;
 
 /** A deadline on the monotonic clock. */
 public final class Deadline {
@@ -9,7 +10,8 @@ public final class Deadline {
 
     public Deadline(Ticker clock, Duration fromNow) {
         this.clock = clock;
-        this.at = clock.nanoTime() + fromNow.toNanos();
+        // The sum may overflow, which the subtraction in left() undoes.
+        this.at = clock.nanoTime() + Math.max(0, TimeUnit.NANOSECONDS.convert(fromNow));
     }
 
     public boolean isOver() {

@@ -16,7 +16,6 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import org.jspecify.annotations.Nullable;
 
@@ -82,18 +81,6 @@ final class Failures {
             return ExitCode.TIMED_OUT.because("The command timed out: 'status' shows what is missing", cause);
         }
         return ExitCode.FAILED.because(message, cause);
-    }
-
-    /**
-     * Converts a failure of the barrier that precedes a command's work. No change was submitted, so its outcome is not
-     * in doubt.
-     */
-    static CommandFailure beforeWork(ExecutionException failure) {
-        return failure.getCause() instanceof OutcomeUnknownException
-                ? ExitCode.FAILED.because(
-                        "No majority of the voters answered in time. Nothing was done: check 'status', then try again",
-                        failure)
-                : of(failure);
     }
 
     /** Returns the stack trace, for {@code --verbose}. */

@@ -50,7 +50,7 @@ final class Waiting {
         try {
             Void unused = await(group.files().awaitCurrent());
         } catch (ExecutionException e) {
-            throw Failures.beforeWork(e);
+            throw Failures.of(e);
         }
     }
 

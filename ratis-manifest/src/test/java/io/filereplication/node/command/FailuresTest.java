@@ -2,11 +2,11 @@ package io.filereplication.node.command;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.OutcomeUnknownException;
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.nio.file.AccessDeniedException;
-import java.util.concurrent.CompletableFuture;
+import java.util.Map;
 import java.util.concurrent.ExecutionException;
 import org.junit.jupiter.api.Test;
 
@@ -20,8 +20,8 @@ class FailuresTest {
 
     @Test
     void aCommandThatGotNoReplyBeforeItsWorkHasDoneNothing() {
-        CommandFailure failure = Failures.beforeWork(
-                new ExecutionException(new OutcomeUnknownException("no answer", new CompletableFuture<>())));
+        CommandFailure failure = Failures.of(new ExecutionException(
+                new ChangeRefusedException(ChangeRefusedException.Reason.NOT_SENT, "no reply", Map.of())));
 
         assertThat(failure.code()).isEqualTo(ExitCode.FAILED);
         assertThat(failure).hasMessageContaining("Nothing was done");
