@@ -27,7 +27,8 @@ import org.jspecify.annotations.Nullable;
  * <ul>
  * <li>Lines {@code keyId:secret}. The first secret is primary. A secret is hexadecimal (an even number of digits, at least 64)
  *     or Base64. Empty lines and lines that begin with {@code #} are ignored.
- * <li>One line without a colon. Its characters are the secret, with the id {@code default}.
+ * <li>One line without a colon. Its characters are the secret, with the id {@code default}. A byte order mark
+ *     before them is part of the secret, and causes a warning.
  * </ul>
  *
  * <p>Thread-safe. A changed file is reloaded. The file's attributes are checked at most once a second, when a secret is

@@ -166,6 +166,13 @@ final class SecretsFile {
             throw new IOException(
                     "There are " + secrets.size() + " secrets in " + where + ", allowed are 1 to " + MAX_SECRETS);
         }
+        if (lines.get(0).startsWith(BYTE_ORDER_MARK)) {
+            LOG.warn(
+                    "The secret in {} begins with an invisible byte order mark, which is part of the secret. Members"
+                            + " that have the same text without the mark reject this node. In that case, save it as UTF-8"
+                            + " without the mark. If all members have the mark, keep it until you replace the secret",
+                    where);
+        }
         return List.copyOf(secrets);
     }
 

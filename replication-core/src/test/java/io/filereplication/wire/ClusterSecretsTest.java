@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.NodeId;
+import io.filereplication.testing.CapturedLog;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.PrintStream;
@@ -79,6 +80,28 @@ class ClusterSecretsTest {
                 .isEqualTo(RAW.getBytes(StandardCharsets.UTF_8));
         assertThat(find(ClusterSecrets.ofText(mark + RAW + "\n# a: comment", "a test"), "default"))
                 .isEqualTo((mark + RAW).getBytes(StandardCharsets.UTF_8));
+    }
+
+    @Test
+    void aByteOrderMarkThatChangesTheSecretIsAWarningAtEachLoad() throws IOException {
+        AtomicLong now = new AtomicLong();
+        Path file = file("\ufeff" + RAW + "\r\n", "rw-------");
+        try (CapturedLog log = new CapturedLog()) {
+            ClusterSecrets secrets = ClusterSecrets.fromFile(file, now::get);
+            List<String> texts = List.of(RAW, "\ufeffk2:" + HEX, "\ufeff# a comment\n" + RAW, "\ufeff" + RAW);
+            for (int i = 0; i < texts.size(); i++) {
+                assertThat(log.warnings()).hasSize(1);
+                change(file, texts.get(i), i + 1);
+                now.addAndGet(TimeUnit.SECONDS.toNanos(1));
+                secrets.look();
+            }
+
+            assertThat(log.warnings())
+                    .hasSize(2)
+                    .allSatisfy(line -> assertThat(line)
+                            .contains("byte order mark", file.toString())
+                            .doesNotContain(RAW));
+        }
     }
 
     @Test
