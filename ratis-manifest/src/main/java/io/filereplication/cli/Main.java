@@ -125,6 +125,8 @@ public final class Main {
         set("log.org.apache.ratis.client.impl.OrderedAsync", verbose ? "info" : "off");
         // This one warns when a client stops waiting for a slow reply, which is retried too.
         set("log.org.apache.ratis.grpc.server.GrpcClientProtocolService", verbose ? "info" : "error");
+        // This one warns of each open stream when a server stops. The leader logs a failed request too.
+        set("log.org.apache.ratis.grpc.server.GrpcServerProtocolService", verbose ? "info" : "error");
         // This one warns of each connection to a silent member that it closes.
         set("log.org.apache.ratis.grpc.GrpcUtil", verbose ? "info" : "error");
         if (!verbose) {

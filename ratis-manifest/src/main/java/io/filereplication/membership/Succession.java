@@ -98,7 +98,7 @@ public final class Succession {
         } else if (betterRounds >= Reachability.STABLE_ROUNDS && roundsToWait == 0) {
             pauseRounds = Math.min(MAX_PAUSE_ROUNDS, Math.max(MIN_PAUSE_ROUNDS, 2 * pauseRounds));
             roundsToWait = pauseRounds;
-            var unused = transfer(found, "more voters can connect to it than to this node");
+            var unused = transfer(found, "more voters can connect to it than to this node", false);
         }
     }
 
@@ -116,7 +116,7 @@ public final class Succession {
         return raft.isLeader() ? handOver("this node is stopping", true) : CompletableFuture.completedFuture(null);
     }
 
-    private CompletableFuture<Boolean> handOver(String reason, boolean needsQuorum) {
+    private CompletableFuture<Boolean> handOver(String reason, boolean isStopping) {
         // The reports of the last round may be from voters that have stopped since.
         Set<NodeId> others = reachability.others();
         int quorum = (others.size() + 1) / 2 + 1;
@@ -132,8 +132,8 @@ public final class Succession {
                 .toArray(CompletableFuture<?>[]::new);
         var unused = CompletableFuture.allOf(replies).whenComplete((all, failure) -> hasQuorum.complete(false));
         return Timeouts.completeAfter(REPORT_TIMEOUT, hasQuorum, false)
-                .thenCompose(isUseful -> best(isUseful || !needsQuorum ? running : Map.of())
-                        .map(successor -> transfer(successor, reason))
+                .thenCompose(isUseful -> best(isUseful || !isStopping ? running : Map.of())
+                        .map(successor -> transfer(successor, reason, isStopping))
                         .orElseGet(() -> CompletableFuture.completedFuture(false)));
     }
 
@@ -148,11 +148,15 @@ public final class Succession {
                 .map(Map.Entry::getKey);
     }
 
-    private CompletableFuture<Boolean> transfer(NodeId successor, String reason) {
+    private CompletableFuture<Boolean> transfer(NodeId successor, String reason, boolean isStopping) {
         log.info(LOG, "transfers the leadership to {}, because {}", successor, reason);
         return raft.transferTo(successor).handle((done, failure) -> {
             if (failure != null && raft.isLeader()) {
-                log.warn(LOG, "cannot transfer the leadership to {}: {}", successor, Reasons.of(failure));
+                if (isStopping) {
+                    log.info(LOG, "{} did not take over, so an election follows: {}", successor, Reasons.of(failure));
+                } else {
+                    log.warn(LOG, "cannot transfer the leadership to {}: {}", successor, Reasons.of(failure));
+                }
             }
             return failure == null;
         });

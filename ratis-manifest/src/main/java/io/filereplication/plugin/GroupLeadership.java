@@ -41,12 +41,15 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Connects {@link Reachability} and {@link Succession} to the server. If the application's own state machine contains the manifest, the group
  * belongs to the application: it gets no probes of its ports, and only a leader whose manifest has stopped hands over.
  */
 final class GroupLeadership implements Succession.Raft {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupLeadership.class);
     /** Ratis rejects writes until a transfer ends. */
     private static final long TRANSFER_TIMEOUT_MILLIS = 1_500;
     /** The position of a member that Ratis does not hear. Below each log index. */
@@ -70,6 +73,8 @@ final class GroupLeadership implements Succession.Raft {
     private final Map<NodeId, Stall> connections = new ConcurrentHashMap<>();
 
     private volatile boolean isStopping;
+    /** The leader at the last {@link #poll}, or null if there was none. */
+    private @Nullable RaftPeerId lastLeader;
 
     GroupLeadership(GroupContext context, Manifest manifest, GroupRaft raft) {
         SharedParts node = context.node();
@@ -163,11 +168,26 @@ final class GroupLeadership implements Succession.Raft {
         });
     }
 
+    /** Polls, because the events of Ratis reach only the application if its state machine contains the manifest. */
+    private void logNewLeader(RaftServer.Division division) {
+        RaftPeerId leader = division.getInfo().getLeaderId();
+        if (leader != null && !leader.equals(lastLeader)) {
+            context.log()
+                    .info(
+                            LOG,
+                            "the leader is {} in term {}",
+                            leader,
+                            division.getInfo().getCurrentTerm());
+        }
+        lastLeader = leader;
+    }
+
     /** Call this once a second. Never blocks. */
     void poll() {
         participation.abstainFromVotes(isLogStuck());
         RaftServer.Division division = context.running();
         if (division != null) {
+            logNewLeader(division);
             watchConnections(division);
             if (!isOfApplication() && isGuest) {
                 QuorumLimitsFix.apply(division);

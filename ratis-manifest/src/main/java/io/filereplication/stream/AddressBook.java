@@ -30,7 +30,10 @@ public final class AddressBook {
 
     /** A book that requests no addresses. */
     public AddressBook(Collection<RaftPeer> overrides) {
-        this(overrides, member -> CompletableFuture.failedFuture(new IOException("this server cannot request it")));
+        this(
+                overrides,
+                member -> CompletableFuture.failedFuture(
+                        new IOException("it has no data stream address, and this server requests none")));
     }
 
     /**

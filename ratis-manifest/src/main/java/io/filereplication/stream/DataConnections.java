@@ -133,9 +133,7 @@ public final class DataConnections implements AutoCloseable {
         } catch (ExecutionException | TimeoutException e) {
             throw new FetchException(
                     FetchException.Kind.UNREACHABLE,
-                    "Peer " + member.getId() + " has no data stream address, and reports none: "
-                            + Reasons.ofRoot(e)
-                            + ". Start it with this release, or pass its address to setDataStreamAddresses of the plugin's builder",
+                    "The request for the data port of " + member.getId() + " failed: " + Reasons.ofRoot(e),
                     e);
         }
     }

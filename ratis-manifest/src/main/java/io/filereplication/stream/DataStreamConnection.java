@@ -419,7 +419,7 @@ final class DataStreamConnection {
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE,
                         "The response on " + name + " ended early: the server at " + address()
-                                + " may be starting, or may lack the plugin or the group, or may need an upgrade");
+                                + " may be starting or stopping, or may lack the plugin or the group, or may need an upgrade");
             }
             return new ReplyPacket(reply);
         }

@@ -6,6 +6,7 @@ import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
 import io.filereplication.status.MemberTransport;
+import io.filereplication.testing.CapturedLog;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -353,6 +354,17 @@ final class SuccessionTest {
         assertThat(nodes.get(1).succession.resign()).isCompleted();
 
         assertThat(transfers).containsExactly(2);
+    }
+
+    @Test
+    void aFailedHandOverBeforeAStopIsNoWarning() {
+        transfersFail = true;
+        start(3);
+        try (CapturedLog log = new CapturedLog()) {
+            assertThat(nodes.get(1).succession.resign()).isCompleted();
+
+            assertThat(log.lines()).anyMatch(line -> line.contains("INFO") && line.contains("an election follows"));
+        }
     }
 
     @Test

@@ -26,6 +26,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.RaftConfigKeys;
@@ -374,7 +375,20 @@ class DataStreamTransportTest {
                 .isInstanceOfSatisfying(
                         FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.UNREACHABLE))
                 .isNotInstanceOf(SilentPeerException.class)
-                .hasMessageContaining("Peer peer has no data stream address");
+                .hasMessageContaining("of peer failed: it has no data stream address");
+    }
+
+    @Test
+    void aStoppedPeerIsNotTakenForAMisconfiguredOne() {
+        peer = RaftPeer.newBuilder(peer).setDataStreamAddress((String) null).build();
+        Parameters parameters = new Parameters();
+        new AddressBook(List.of(), member -> CompletableFuture.failedFuture(new IOException("Connection refused")))
+                .installIn(parameters);
+        DataConnections connections = new DataConnections("test", properties, parameters, PATIENT);
+        open.add(connections);
+
+        assertThatThrownBy(() -> ofNewGroup(connections).send(PEER, Lane.SMALL, bytes("?"), CONNECT))
+                .hasMessage("The request for the data port of peer failed: Connection refused");
     }
 
     @Test

@@ -262,14 +262,19 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         return Failures.rejected(peer, what, reply instanceof ResponseMessage.AllRejected all ? all.code() : null);
     }
 
-    /** Sends a request whose response is a single message. Records an unreachable peer in {@link PeerHealth}. */
+    /** Sends a request whose response is a single message. Records an unreachable peer in {@link PeerHealth} and the log. */
     private ResponseMessage callAndRecordFailure(NodeId peer, Function<ClientSession, ClientSession.Request> made)
             throws FetchException, InterruptedException {
         try {
-            return call(peer, made);
+            ResponseMessage reply = call(peer, made);
+            news.responded(peer);
+            return reply;
         } catch (FetchException e) {
             if (e.kind() == FetchException.Kind.UNREACHABLE) {
                 health.failed(peer);
+                if (!closed) {
+                    news.unreachable(peer, String.valueOf(e.getMessage()));
+                }
             }
             throw e;
         }

@@ -10,8 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Logs when a peer begins to fail and when it recovers, but not each failure in between. If a peer flaps, its failures
- * are logged at most once per {@link NodeLog#SUMMARY_INTERVAL}. Thread-safe, bounded.
+ * Logs when a peer begins to fail and when it recovers, but not each failure in between. If a peer flaps, each kind
+ * of failure is logged at most once per {@link NodeLog#SUMMARY_INTERVAL}. Thread-safe, bounded.
  */
 final class PeerNews {
     private static final Logger LOG = LoggerFactory.getLogger(PeerNews.class);
@@ -58,7 +58,9 @@ final class PeerNews {
         if (last == null ? written.size() >= MAX_PEERS : last.lasts && last.condition == condition) {
             return false;
         }
-        if (last != null && now - last.atNanos < NodeLog.SUMMARY_INTERVAL.toNanos()) {
+        // A peer that has restarted with a wrong secret was unreachable just before.
+        boolean isWorse = last != null && last.condition == Condition.UNREACHABLE && condition == Condition.RESTING;
+        if (last != null && !isWorse && now - last.atNanos < NodeLog.SUMMARY_INTERVAL.toNanos()) {
             return false; // if the failure lasts, it is logged later
         }
         written.put(peer, new Written(condition, now, true));

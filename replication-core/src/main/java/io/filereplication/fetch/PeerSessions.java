@@ -264,11 +264,15 @@ final class PeerSessions {
         if (before == null) {
             throw notRenewed;
         }
-        log.failure(
-                LOG,
-                "cannot renew the session with {}, so the old session stays in use: {}",
-                server,
-                notRenewed.getMessage());
+        // If the peer is down, the request in the old session reports that.
+        if (notRenewed.kind() != FetchException.Kind.UNREACHABLE
+                && notRenewed.kind() != FetchException.Kind.CANCELLED) {
+            log.failure(
+                    LOG,
+                    "cannot renew the session with {}, so the old session stays in use: {}",
+                    server,
+                    notRenewed.getMessage());
+        }
         return before;
     }
 

@@ -2,6 +2,7 @@ package io.filereplication.log;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.StorageException;
 import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.Map;
@@ -53,9 +54,15 @@ public final class NodeLog {
         logger.warn("{}: " + text, prefixed(arguments));
     }
 
-    /** Logs an expected failure that the code handles. Repetitions are summarized. */
+    /**
+     * Logs an expected failure that the code handles. Repetitions are summarized. Interrupted work on the disk is logged
+     * at DEBUG, because a node that closes interrupts its workers.
+     */
     public void failure(Logger logger, String text, @Nullable Object... arguments) {
-        int before = repeated(text);
+        boolean wasInterrupted = arguments.length > 0
+                && arguments[arguments.length - 1] instanceof StorageException cause
+                && cause.kind() == StorageException.Kind.INTERRUPTED;
+        int before = wasInterrupted ? SILENT : repeated(text);
         if (before == SILENT) {
             logger.debug("{}: " + text, prefixed(arguments));
         } else {

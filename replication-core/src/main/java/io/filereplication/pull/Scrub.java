@@ -146,7 +146,7 @@ final class Scrub {
     }
 
     private void scrub(FileEntry entry) throws StorageException, InterruptedException {
-        if (!isIntact(entry)) {
+        if (!isIntact(entry) && isCurrent(entry)) {
             boolean wanted = parts.selection().wants(entry);
             log.failure(
                     LOG,
@@ -160,6 +160,16 @@ final class Scrub {
                 owner.post(() -> pulls.offer(entry, Occasion.DAMAGE));
             }
         }
+    }
+
+    /** Returns false if a change has deleted or replaced the file, which can happen while the scrub reads it. */
+    private boolean isCurrent(FileEntry entry) {
+        PublishedFile published = files.published(entry.path());
+        FileEntry registered = parts.manifest().get(entry.path());
+        return published != null
+                && published.entry().hasContentOf(entry)
+                && registered != null
+                && registered.hasContentOf(entry);
     }
 
     /** Returns true if the file is as it was published. An unreadable file counts as damaged, unless this thread was interrupted. */

@@ -192,8 +192,13 @@ public final class FileServer implements AutoCloseable {
     }
 
     private boolean rejectUnproven(ProofFailure failure, String why, WatchedChannel out) throws IOException {
+        if (failure == ProofFailure.UNKNOWN_SESSION || failure == ProofFailure.WITHDRAWN_SECRET) {
+            // Each restart and each rotation ends sessions. If the sender lacks the secret, its next hello fails.
+            LOG.debug("{}: the sender must open a new session: {}", log, why);
+        } else {
+            log.failure(LOG, "refused an unauthenticated message: {}", why);
+        }
         counters.unproven(failure);
-        log.failure(LOG, "refused an unauthenticated message: {}", why);
         return sendOneOfFew(Unproven.message(), capacity.unprovenAnswers, out);
     }
 

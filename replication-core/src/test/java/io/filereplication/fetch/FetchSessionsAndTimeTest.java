@@ -10,6 +10,7 @@ import io.filereplication.loopback.MemoryTransport;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.ServeConfig;
+import io.filereplication.testing.CapturedLog;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.ClusterSecrets;
@@ -432,6 +433,23 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         assertThat(network.sentRequests(Lane.SMALL))
                 .as("one more request for the rest")
                 .isEqualTo(4);
+    }
+
+    @Test
+    void aRestartIsNoWarningAndDoesNotHideAWrongSecret() throws Exception {
+        byte[] content = SampleFiles.content(1, 10);
+        FileEntry entry = peer.hold("f", 5, content);
+        fetch(item(entry, content, 0));
+        try (CapturedLog log = new CapturedLog()) {
+            peer.restart();
+            fetch(item(entry, content, 0));
+            assertThat(log.warnings()).isEmpty();
+
+            ClusterSecrets wrong = ClusterSecrets.of("k1", SampleFiles.content(2, 32));
+            fetcher(new Credentials(wrong, ServingNode.CLUSTER, ServingNode.GROUP, ME))
+                    .fetch(PEER, List.of(item(entry, content, 0)));
+            assertThat(log.warnings()).anyMatch(line -> line.contains("refused an unauthenticated message"));
+        }
     }
 
     /** Log messages about failures contain neither the secret nor data derived from it. */

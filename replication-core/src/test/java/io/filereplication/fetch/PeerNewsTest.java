@@ -69,9 +69,12 @@ class PeerNewsTest {
     @Test
     void aFailedProofIsAWarningEvenOfAPeerThatCouldNotBeReachedBefore() {
         news.unreachable(PEER, "No way");
-        time.advance(NodeLog.SUMMARY_INTERVAL);
-        news.proofFailed(PEER, "another secret");
+        for (int i = 0; i < 100; i++) {
+            news.proofFailed(PEER, "another secret");
+            news.unreachable(PEER, "No way");
+        }
 
+        assertThat(lines()).hasSize(2);
         assertThat(lines().get(1)).contains("WARN").contains("authentication with n2 failed");
     }
 

@@ -1,8 +1,10 @@
 package io.filereplication.fetch;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.FileEntry;
+import io.filereplication.FileToHold;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixHasher;
 import io.filereplication.loopback.MemoryPartialFile;
@@ -10,6 +12,7 @@ import io.filereplication.loopback.MemoryTransport.Sent;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.FileServer;
+import io.filereplication.testing.CapturedLog;
 import io.filereplication.wire.ClientHandshake;
 import io.filereplication.wire.Credentials;
 import io.filereplication.wire.ProofFailure;
@@ -90,6 +93,25 @@ class SessionRenewalTest extends FetchFixture {
         assertThat(fetch()).isEqualTo(ALL);
         assertThat(hellos()).isEqualTo(2);
         assertThat(sessions()).isEqualTo(2);
+    }
+
+    /** Hold requests are the only ones that a node sends if it makes all puts itself. */
+    @Test
+    void aStoppedPeerIsLoggedAsUnreachableAndNotAsAFailedRenewal() throws Exception {
+        List<FileToHold> files =
+                List.of(new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes()));
+        scheduler.advance(SESSION_AGE);
+        try (CapturedLog log = new CapturedLog()) {
+            network.disconnect(PEER);
+            assertThatThrownBy(() -> fetcher.hold(PEER, files)).isInstanceOf(FetchException.class);
+            network.connect(PEER, peer.server()::serve);
+            fetcher.hold(PEER, files);
+
+            assertThat(log.lines())
+                    .satisfiesExactly(
+                            line -> assertThat(line).contains("INFO", "cannot reach " + PEER),
+                            line -> assertThat(line).contains("INFO", PEER + " answers again"));
+        }
     }
 
     @Test

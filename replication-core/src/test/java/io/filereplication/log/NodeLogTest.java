@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.StorageException;
 import io.filereplication.time.ManualScheduler;
 import java.util.ArrayList;
 import java.util.List;
@@ -64,6 +65,17 @@ class NodeLogTest {
                         "WARN n1@group-B122A15B5383: another failed (and 999 more since the last such line)",
                         "WARN n1@group-B122A15B5383: a third failed");
         assertThat(lines).contains("DEBUG n1@group-B122A15B5383: 999 failed");
+    }
+
+    @Test
+    void interruptedWorkIsNoWarningAndHidesNone() {
+        log.failure(logger, "{} failed", "a", new StorageException(StorageException.Kind.INTERRUPTED, "stop", null));
+        log.failure(logger, "{} failed", "b", new StorageException("bad sector"));
+
+        assertThat(lines)
+                .satisfiesExactly(
+                        line -> assertThat(line).startsWith("DEBUG"),
+                        line -> assertThat(line).startsWith("WARN"));
     }
 
     @Test

@@ -4,16 +4,21 @@ import static io.filereplication.pull.OneNode.A;
 import static io.filereplication.pull.OneNode.content;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileVersion;
 import io.filereplication.StorageException;
+import io.filereplication.testing.CapturedLog;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Every file is hashed again once a week, even if the process restarts often. */
 class ScrubTest {
@@ -75,6 +80,41 @@ class ScrubTest {
         node.advance(Duration.ofMinutes(11));
 
         assertThat(node.files.verified).containsExactlyElementsOf(versions.subList(3, 5));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"deleted, 0", "replaced, 0", "damaged, 1", "damaged with new attributes, 1"})
+    void onlyDamageDuringAScrubIsAWarning(String event, int warnings) {
+        FilePath path = FilePath.of("f0");
+        has(1);
+        node.fetcher.has(A, CONTENT);
+        node.started();
+        node.files.hook = call -> {
+            if (!call.equals("verify")) {
+                return;
+            }
+            node.files.hook = later -> {};
+            switch (event) {
+                case "deleted" -> node.manifest.delete(path);
+                case "replaced" -> {
+                    node.fetcher.has(A, content("another content"));
+                    node.manifest.register(path, content("another content"), A);
+                }
+                case "damaged" -> node.files.rot(path);
+                default -> {
+                    node.files.rot(path);
+                    node.manifest.registerAgain(path, Attributes.of(Map.of("tier", "hot")));
+                }
+            }
+            node.advance(Duration.ofSeconds(10));
+        };
+
+        try (CapturedLog log = new CapturedLog()) {
+            node.advance(Duration.ofDays(1));
+
+            assertThat(node.files.verified).containsAll(versions);
+            assertThat(log.warnings()).hasSize(warnings);
+        }
     }
 
     /** A good copy of an unwanted file may stay. A corrupt copy is removed. */
