@@ -29,7 +29,7 @@ class ReadmeTest {
             Pattern.compile("(-P|-pl |-Dbenchmark=|-Dtest=|-Dit\\.test=)[':]?([A-Za-z0-9-]+(?:,[A-Za-z0-9-]+)*)");
     private static final String BENCHMARKS =
             "integration-tests/src/main/java/io/filereplication/benchmark/Benchmarks.java";
-    private static final String LUCENE_EXAMPLE = "integration-tests/examples/lucene-search";
+    private static final String PROJECTS = "integration-tests/examples";
     private static final Pattern TEST = Pattern.compile("@\\w*Test\\b");
     private static final Pattern ASSERTION = Pattern.compile("\\b(assert|await|refuse|check|succeeds)");
     private static final Pattern CONTRACT = Pattern.compile("(?m)^\\w.* extends (\\w+Contract) ");
@@ -97,9 +97,9 @@ class ReadmeTest {
                 ApiList.names().stream().map(name -> name.replace('$', '.')).toList();
         try (Stream<Path> examples = Files.list(
                         Documents.root().resolve("integration-tests/src/main/java/io/filereplication/example"));
-                Stream<Path> lucene =
-                        Files.list(Documents.root().resolve(LUCENE_EXAMPLE + "/src/main/java/example/search"))) {
-            for (Path source : Stream.concat(Stream.concat(examples, lucene), Documents.all().stream())
+                Stream<Path> projects = Files.walk(Documents.root().resolve(PROJECTS))
+                        .filter(file -> file.toString().endsWith(".java"))) {
+            for (Path source : Stream.concat(Stream.concat(examples, projects), Documents.all().stream())
                     .toList()) {
                 assertThat(Pattern.compile("(?m)^import (io\\.filereplication[.\\w]+);$")
                                 .matcher(Files.readString(source))
@@ -112,10 +112,11 @@ class ReadmeTest {
     }
 
     @Test
-    void theManualAndTheLuceneExampleDependOnThisVersion() throws Exception {
+    void theManualAndTheExamplesDependOnThisVersion() throws Exception {
         String version = Documents.read("pom.xml").split("</?version>", 3)[1];
 
-        for (String file : List.of("docs/embedding.md", LUCENE_EXAMPLE + "/pom.xml")) {
+        for (String file : List.of(
+                "docs/embedding.md", PROJECTS + "/lucene-search/pom.xml", PROJECTS + "/parquet-store/pom.xml")) {
             assertThat(Documents.read(file))
                     .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");
         }
