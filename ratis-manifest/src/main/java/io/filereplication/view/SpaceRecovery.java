@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,6 +43,9 @@ final class SpaceRecovery {
     private final Supplier<List<Stall>> stalled;
     private final Supplier<CompletableFuture<Long>> barrier;
     private final Scheduler scheduler;
+    /** Passes a task to a worker, or returns false. Puts of slow streams can occupy all workers of the scheduler. */
+    private final Predicate<Runnable> tryExecute;
+
     private final NodeLog log;
     /** True from the request of a check to its end. The check owns the fields below. */
     private final AtomicBoolean isChecking = new AtomicBoolean();
@@ -55,6 +59,7 @@ final class SpaceRecovery {
             Supplier<List<Stall>> stalled,
             Supplier<CompletableFuture<Long>> barrier,
             Scheduler scheduler,
+            Predicate<Runnable> tryExecute,
             NodeLog log) {
         this.manifest = node.manifest();
         this.files = node.files();
@@ -62,6 +67,7 @@ final class SpaceRecovery {
         this.stalled = stalled;
         this.barrier = barrier;
         this.scheduler = scheduler;
+        this.tryExecute = tryExecute;
         this.log = log;
         this.mayWithholdAtNanos = scheduler.nanoTime();
     }
@@ -69,7 +75,17 @@ final class SpaceRecovery {
     /** Starts the checks, which continue while a follower lacks space. Never blocks. */
     void request() {
         if (isChecking.compareAndSet(false, true)) {
-            scheduler.executeAfter(CHECK_PAUSE, () -> check(false));
+            checkLater();
+        }
+    }
+
+    private void checkLater() {
+        scheduler.schedule(CHECK_PAUSE, () -> execute(() -> check(false)));
+    }
+
+    private void execute(Runnable step) {
+        if (!tryExecute.test(step)) {
+            checkLater();
         }
     }
 
@@ -90,7 +106,7 @@ final class SpaceRecovery {
         Scheduler.Cancellable limit = scheduler.schedule(BARRIER_TIMEOUT, () -> current.cancel(false));
         var unused = current.whenComplete((index, failure) -> {
             limit.cancel();
-            scheduler.executeSoon(failure == null ? () -> check(true) : this::checked);
+            execute(failure == null ? () -> check(true) : this::checked);
         });
     }
 
@@ -99,7 +115,7 @@ final class SpaceRecovery {
             futileRetries = 0;
             isChecking.set(false); // a follower that stalls just now repeats its request with its next pass
         } else {
-            scheduler.executeAfter(CHECK_PAUSE, () -> check(false));
+            checkLater();
         }
     }
 

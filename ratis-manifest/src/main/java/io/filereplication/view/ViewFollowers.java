@@ -172,8 +172,9 @@ public final class ViewFollowers implements ManifestListener {
         this.creator = creator;
         this.barrier = barrier;
         this.log = log;
-        this.recovery =
-                node == null || timer == null ? null : new SpaceRecovery(node, this::stalls, barrier, timer, log);
+        this.recovery = node == null || timer == null
+                ? null
+                : new SpaceRecovery(node, this::stalls, barrier, timer, task -> tryExecute(threads.own(), task), log);
     }
 
     /** See {@link io.filereplication.FileReplication#follow}. */
