@@ -122,7 +122,8 @@ public final class SpaceReservations {
         synchronized (this) {
             if (space.freeBytes() - outstanding - reserve < bytes) {
                 return "No room for " + bytes + " bytes: " + space.freeBytes() + " are free, " + outstanding
-                        + " of them are reserved for files in progress, and " + reserve + " must stay free";
+                        + " of them are reserved for files in progress, and " + reserve
+                        + " must stay free. Deleted files keep their space while they are open or mapped, or in a view";
             }
             outstanding += bytes;
             return null;

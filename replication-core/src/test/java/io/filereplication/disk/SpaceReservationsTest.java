@@ -25,7 +25,9 @@ final class SpaceReservationsTest {
 
         room.reserve((diskMib - freeMib) << 20);
 
-        assertThatThrownBy(() -> room.reserve(1)).isInstanceOf(StorageException.class);
+        assertThatThrownBy(() -> room.reserve(1))
+                .isInstanceOf(StorageException.class)
+                .hasMessageContaining("open or mapped");
     }
 
     @Test
