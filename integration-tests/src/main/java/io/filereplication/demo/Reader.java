@@ -40,6 +40,7 @@ final class Reader extends Thread {
         try (Connection duckdb = DriverManager.getConnection("jdbc:duckdb:")) {
             try (Statement statement = duckdb.createStatement()) {
                 statement.execute("SET threads = 1");
+                statement.execute("SET enable_external_file_cache = false"); // each view has another path
             }
             while (!ends) {
                 if (!isPaused && Files.exists(directory.resolve(SALES))) {

@@ -249,6 +249,13 @@ class ReadingIT {
             assertThat(reader.total(duckdb)).isEqualTo(7);
             compact(fake, duckdb, 2, 9);
             assertThat(reader.total(duckdb)).isEqualTo(9);
+
+            try (Statement statement = duckdb.createStatement();
+                    ResultSet cached = statement.executeQuery("FROM duckdb_external_file_cache()")) {
+                assertThat(cached.next())
+                        .as("DuckDB keeps files of old views in memory")
+                        .isFalse();
+            }
         }
     }
 }
