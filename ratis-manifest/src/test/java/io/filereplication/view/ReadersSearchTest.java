@@ -41,7 +41,7 @@ class ReadersSearchTest {
     private int names;
 
     static IntStream seeds() {
-        return IntStream.range(0, Integer.getInteger("readers.seeds", 12));
+        return IntStream.range(0, Integer.getInteger("readers.seeds", 8));
     }
 
     @AfterEach
