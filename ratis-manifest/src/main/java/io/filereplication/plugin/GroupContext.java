@@ -2,6 +2,7 @@ package io.filereplication.plugin;
 
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
@@ -11,6 +12,7 @@ import io.filereplication.time.Scheduler;
 import java.security.SecureRandom;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.Executor;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -134,6 +136,10 @@ final class GroupContext {
     /** Completes the application's futures and runs their callbacks, also after the group is closed. */
     Callbacks callbacks() {
         return callbacks;
+    }
+
+    Optional<Problem> callbackProblem() {
+        return callbacks.problem().map(Problem.Code.CALLBACKS_STALLED::problem);
     }
 
     /** The scheduler of the puller, the store and the periodic checks. It is closed after all of them. */

@@ -134,7 +134,7 @@ final class GroupMonitor {
                         report.problems().stream(),
                         health.diskProblem().map(RaftHealth.Problem::details).stream(),
                         disks.problem().stream(),
-                        context.callbacks().problem().stream(),
+                        context.callbackProblem().stream(),
                         reachability.problems().stream())
                 .flatMap(problems -> problems)
                 .toList();

@@ -62,8 +62,8 @@ final class GroupStatus {
             PullLatencies latencies,
             SnapshotReport snapshots,
             Supplier<Optional<Problem>> difference) {
-        problemSources.addAll(List.of(
-                difference, disks::problem, files.replication.followers()::problem, context.callbacks()::problem));
+        problemSources.addAll(
+                List.of(difference, disks::problem, files.replication.followers()::problem, context::callbackProblem));
         NodeId self = context.self();
         RaftGroupId group = context.settings().group();
         Puller puller = files.puller;

@@ -37,6 +37,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -125,6 +126,19 @@ class ApplicationThreadsTest {
         assertThat(resultOf(files.deleteAsync(FILE))).isTrue();
         assertThat(all).isNotDone();
         assertThat(reserve).isNotDone();
+    }
+
+    @Test
+    @Tag("slow")
+    void theStatusReportsCallbacksThatGetNoThread() throws Exception {
+        CompletableFuture<Void> all = blockCallbacks(FILE, entry -> {});
+        await().atMost(TIMEOUT)
+                .until(() -> server.group(id).members().here().toString().contains("callbacks_stalled"));
+
+        released.complete(null);
+
+        assertThat(all).succeedsWithin(TIMEOUT);
+        assertThat(server.group(id).members().here().toString()).doesNotContain("callbacks_stalled");
     }
 
     @Test

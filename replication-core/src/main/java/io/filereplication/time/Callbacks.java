@@ -1,6 +1,5 @@
 package io.filereplication.time;
 
-import io.filereplication.Problem;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -74,15 +73,14 @@ public final class Callbacks {
     }
 
     /** Present if callbacks wait for a set of threads in which none has become free for 30 s. */
-    public Optional<Problem> problem() {
+    public Optional<String> problem() {
         if (!reserve.isStalled() && levels.stream().noneMatch(Threads::isStalled)) {
             return Optional.empty();
         }
         return Optional.of(
-                Problem.Code.CALLBACKS_STALLED.problem(
-                        "The application's callbacks have waited "
-                                + MIN_STALL.toSeconds() + " s for a thread, because " + MAX_THREADS
-                                + " others are blocked. Find them in a thread dump, and move their work to the application's own executor"));
+                "The application's callbacks have waited "
+                        + MIN_STALL.toSeconds() + " s for a thread, because " + MAX_THREADS
+                        + " others are blocked. Find them in a thread dump, and move their work to the application's own executor");
     }
 
     /** Runs the plugin's own steps for the calls of the API. They may wait for a disk. */

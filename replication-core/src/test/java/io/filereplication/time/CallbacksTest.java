@@ -3,7 +3,6 @@ package io.filereplication.time;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.filereplication.Problem;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.SplittableRandom;
@@ -148,7 +147,7 @@ final class CallbacksTest {
         assertThat(callbacks.problem()).isEmpty();
 
         nanos.addAndGet(Duration.ofSeconds(1).toNanos());
-        assertThat(callbacks.problem().map(Problem::code)).contains(Problem.Code.CALLBACKS_STALLED);
+        assertThat(callbacks.problem()).get().asString().contains("30 s");
 
         released.complete(null);
         assertThat(all).succeedsWithin(TIMEOUT);
