@@ -1,0 +1,83 @@
+package io.filereplication.groups;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.time.Deadline;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.condition.EnabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Runs seeds of the campaign. docs/internals/campaigns.md has the command for the long form. */
+@Tag("slow")
+@EnabledOnOs(OS.LINUX)
+class GroupCampaignIT {
+    private static final Logger LOG = LoggerFactory.getLogger(GroupCampaignIT.class);
+    private static final String MINUTES = "groups.minutes";
+
+    @TempDir
+    Path directory;
+
+    @Test
+    @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
+    void theRulesHoldInTheSeedOfEachBuild() throws Exception {
+        run(1, 14);
+    }
+
+    /** Begins new seeds until the time is over. */
+    @Test
+    @EnabledIfSystemProperty(named = MINUTES, matches = ".+")
+    void theRulesHoldInManySeeds() throws Exception {
+        Deadline end = new Deadline(System::nanoTime, Duration.ofMinutes(Long.getLong(MINUTES, 0)));
+        long seed = Long.getLong("groups.first", System.currentTimeMillis() / 1000);
+        List<Long> failed = new ArrayList<>();
+        do {
+            try {
+                run(seed, Integer.getInteger("groups.steps", 24));
+            } catch (AssertionError e) {
+                LOG.warn("Seed {} failed", seed, e);
+                failed.add(seed);
+            }
+            seed++;
+        } while (!end.isOver());
+        assertThat(failed).as("failed seeds; the test's output has their steps").isEmpty();
+    }
+
+    private void run(long seed, int length) throws Exception {
+        var habits = new Server.Habits(!Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0);
+        Program program = new Program(Files.createDirectory(directory.toRealPath().resolve("seed-" + seed)), habits);
+        try (Rules rules = new Rules(program)) {
+            program.start();
+            for (Step step : Plan.of(seed, length)) {
+                LOG.info("Seed {}: {}", seed, step);
+                take(step, program, rules);
+            }
+        } finally {
+            program.stop();
+        }
+        LOG.info("Seed {} passed", seed);
+    }
+
+    private static void take(Step step, Program program, Rules rules) {
+        try {
+            if (step instanceof Step.Check) {
+                rules.check();
+            } else {
+                program.take(step);
+            }
+            rules.watchMemory();
+        } catch (Exception | AssertionError e) {
+            throw new AssertionError(step + " failed: " + e.getMessage() + "\n" + rules.describe(), e);
+        }
+    }
+}

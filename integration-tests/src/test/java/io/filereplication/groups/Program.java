@@ -1,0 +1,237 @@
+package io.filereplication.groups;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.disk.Trees;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftClientRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.SetConfigurationRequest;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.function.CheckedFunction;
+
+/**
+ * Takes the steps of a plan. A change of a group waits only for Ratis's replies. After each change, the program writes
+ * to that group, and starts a put for which it does not wait.
+ */
+final class Program {
+    private static final int REPLY_TIMEOUT_SECONDS = 5;
+
+    final List<Server> servers;
+    final List<Group> groups = new ArrayList<>();
+    final boolean hasFiles;
+    private final Path directory;
+    private final ExecutorService background = Executors.newCachedThreadPool();
+    private final AtomicInteger puts = new AtomicInteger();
+
+    /** One group, with everything that was acknowledged in it. */
+    static final class Group {
+        final RaftGroupId id = RaftGroupId.randomId();
+        final Layout layout;
+        /** Each file contains its own name. */
+        final Set<String> files = ConcurrentHashMap.newKeySet();
+
+        int writes;
+
+        Group(Layout layout) {
+            this.layout = layout;
+        }
+    }
+
+    Program(Path directory, Server.Habits habits) {
+        this.directory = directory;
+        hasFiles = habits.hasFiles();
+        servers = IntStream.range(0, Plan.SERVERS)
+                .mapToObj(number -> new Server(number, directory, habits))
+                .toList();
+    }
+
+    void start() throws IOException {
+        for (Server server : servers) {
+            server.start();
+        }
+    }
+
+    void take(Step step) throws IOException {
+        if (step instanceof Step.Create create) {
+            groups.add(new Group(new Layout(create.voters())));
+            addToMembers(groups.get(create.group()));
+        } else if (step instanceof Step.Join join) {
+            join(groups.get(join.group()), join.server(), join.asListener());
+        } else if (step instanceof Step.Leave leave) {
+            leave(groups.get(leave.group()), leave.server(), leave.keepsDirectory());
+        } else if (step instanceof Step.Delete delete) {
+            delete(groups.get(delete.group()), delete.keepsDirectory());
+        } else if (step instanceof Step.AddAgain again) {
+            addToMembers(groups.get(again.group()));
+        } else if (step instanceof Step.Put put) {
+            awaitPut(groups.get(put.group()));
+        } else if (step instanceof Step.Stop stop) {
+            servers.get(stop.server()).stop();
+        } else {
+            restart(((Step.Start) step).server());
+        }
+    }
+
+    private void addToMembers(Group group) throws IOException {
+        group.layout.isDeleted = false;
+        for (Server member : membersOf(group)) {
+            member.add(withPeers(group));
+        }
+        work(group);
+    }
+
+    private void join(Group group, int number, boolean asListener) throws IOException {
+        Server server = servers.get(number);
+        Trees.delete(server.directoryOf(group.id));
+        group.layout.add(number, asListener);
+        server.add(asListener ? withPeers(group) : RaftGroup.valueOf(group.id));
+        configure(group, membersOf(group));
+        work(group);
+    }
+
+    private void leave(Group group, int number, boolean keepsDirectory) throws IOException {
+        List<Server> before = membersOf(group);
+        group.layout.remove(number);
+        configure(group, before);
+        servers.get(number).remove(group.id, keepsDirectory);
+        work(group);
+    }
+
+    private void delete(Group group, boolean keepsDirectory) throws IOException {
+        group.layout.isDeleted = true;
+        for (Server member : membersOf(group)) {
+            member.remove(group.id, keepsDirectory);
+        }
+        if (!keepsDirectory) {
+            group.writes = 0;
+            // The log of a former member must not meet the new log of this group.
+            for (Server server : servers) {
+                Trees.delete(server.directoryOf(group.id));
+            }
+        }
+    }
+
+    /** Ratis starts each group whose directory it finds, so the program removes such groups again. */
+    private void restart(int number) throws IOException {
+        Server server = servers.get(number);
+        server.start();
+        for (Group group : groups) {
+            if (!group.layout.livesOn(number) && Files.exists(server.directoryOf(group.id))) {
+                server.remove(group.id, true);
+            }
+        }
+    }
+
+    private void work(Group group) {
+        if (hasFiles) {
+            Server writer = nextWriter(group);
+            var unused = background.submit(() -> put(writer, group));
+        }
+        write(group);
+    }
+
+    void write(Group group) {
+        Message number = Message.valueOf(Integer.toString(++group.writes));
+        sendToLeader("accepts a write", group, membersOf(group), raft -> raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
+                .setClientId(ClientId.randomId())
+                .setServerId(raft.getId())
+                .setGroupId(group.id)
+                .setMessage(number)
+                .setType(RaftClientRequest.writeRequestType())
+                .build()));
+    }
+
+    private void configure(Group group, List<Server> candidates) {
+        List<RaftPeer> voters = peers(group.layout.voters, RaftPeerRole.FOLLOWER);
+        List<RaftPeer> listeners = peers(group.layout.listeners, RaftPeerRole.LISTENER);
+        sendToLeader("changes its members", group, candidates, raft -> raft.setConfigurationAsync(
+                new SetConfigurationRequest(ClientId.randomId(), raft.getId(), group.id, 1, voters, listeners)));
+    }
+
+    private static void sendToLeader(
+            String purpose,
+            Group group,
+            List<Server> candidates,
+            CheckedFunction<RaftServer, CompletableFuture<RaftClientReply>, IOException> request) {
+        Rules.await("Rule 1: " + group.id + " " + purpose, () -> {
+            for (Server server : candidates) {
+                var state = server.raft().getDivision(group.id).getInfo();
+                if (state.isAlive() && state.isLeaderReady()) {
+                    RaftClientReply reply = request.apply(server.raft()).get(REPLY_TIMEOUT_SECONDS, TimeUnit.SECONDS);
+                    assertThat(reply.isSuccess()).as("%s", reply).isTrue();
+                    return;
+                }
+            }
+            throw new AssertionError("There is no leader");
+        });
+    }
+
+    void awaitPut(Group group) {
+        if (hasFiles) {
+            Server writer = nextWriter(group);
+            Rules.await("Rule 2: " + group.id + " accepts a put on " + writer, () -> put(writer, group));
+        }
+    }
+
+    private Server nextWriter(Group group) {
+        List<Server> members = membersOf(group);
+        return members.get(group.writes % members.size());
+    }
+
+    private String put(Server writer, Group group) throws Exception {
+        String name = "file-" + puts.incrementAndGet();
+        Path source = Files.writeString(directory.resolve(name), name);
+        writer.files(group.id).put(FilePath.of(name), source, Attributes.NONE);
+        group.files.add(name);
+        return name;
+    }
+
+    List<Server> membersOf(Group group) {
+        return group.layout.members().stream().map(servers::get).toList();
+    }
+
+    private RaftGroup withPeers(Group group) {
+        List<RaftPeer> peers = new ArrayList<>(peers(group.layout.voters, RaftPeerRole.FOLLOWER));
+        peers.addAll(peers(group.layout.listeners, RaftPeerRole.LISTENER));
+        return RaftGroup.valueOf(group.id, peers);
+    }
+
+    private List<RaftPeer> peers(Collection<Integer> numbers, RaftPeerRole role) {
+        return numbers.stream()
+                .map(number -> RaftPeer.newBuilder(servers.get(number).peer).setStartupRole(role).build())
+                .toList();
+    }
+
+    void stop() throws IOException, InterruptedException {
+        background.shutdownNow();
+        for (Server server : servers) {
+            server.stop();
+        }
+        assertThat(background.awaitTermination(1, TimeUnit.MINUTES)).as("all puts have ended").isTrue();
+    }
+}
