@@ -30,6 +30,7 @@ import org.apache.ratis.server.storage.RaftStorageMetadata;
 import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.apache.ratis.util.AtomicFileOutputStream;
+import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** Reads this node's open Raft log and its configuration. Thread-safe. */
@@ -51,10 +52,12 @@ final class LocalLog {
         this.manifest = manifest;
     }
 
-    /** Returns null until Ratis has opened the log and read {@code raft-meta}. */
+    /** Returns null until Ratis has opened the log and read {@code raft-meta}, and after it has closed the log. */
     static @Nullable LocalLog of(NodeId self, RaftServer.@Nullable Division division, Manifest manifest) {
         // Ratis sets the first role after both.
-        return division == null || !hasRole(division) ? null : new LocalLog(self, division, manifest);
+        return division == null || !hasRole(division) || !division.getRaftLog().isOpened()
+                ? null
+                : new LocalLog(self, division, manifest);
     }
 
     private static boolean hasRole(RaftServer.Division division) {
@@ -70,13 +73,27 @@ final class LocalLog {
     @Nullable
     UUID history() {
         UUID applied = manifest.history();
-        return applied != null ? applied : LogHistory.upTo(log.getLastCommittedIndex(), manifest, log);
+        return applied != null
+                ? applied
+                : unlessClosed(() -> LogHistory.upTo(log.getLastCommittedIndex(), manifest, log));
     }
 
     /** The history that the log has if all its entries are committed, or null. */
     @Nullable
     UUID expectedHistory() {
-        return LogHistory.upTo(log.getNextIndex() - 1, manifest, log);
+        return unlessClosed(() -> LogHistory.upTo(log.getNextIndex() - 1, manifest, log));
+    }
+
+    /** Returns null if Ratis closes the log before or during the read, as it does when a group is removed. */
+    private <T, E extends Exception> @Nullable T unlessClosed(CheckedSupplier<@Nullable T, E> read) throws E {
+        try {
+            return read.get();
+        } catch (IllegalStateException | IllegalArgumentException e) {
+            if (log.isOpened()) {
+                throw e;
+            }
+            return null;
+        }
     }
 
     /** Returns true if the log may have entries of an application, except those that this leader has appended. A purged entry counts as one. */
@@ -201,7 +218,11 @@ final class LocalLog {
     /** Returns the present position, which continues {@code before}. Returns null if the log is empty or closed. */
     @Nullable
     LogPosition position(@Nullable LogPosition before) throws IOException {
-        TermIndex last = log.isOpened() ? log.getTermIndex(log.getFlushIndex()) : null;
+        return unlessClosed(() -> readPosition(before));
+    }
+
+    private @Nullable LogPosition readPosition(@Nullable LogPosition before) throws IOException {
+        TermIndex last = log.getTermIndex(log.getFlushIndex());
         if (last == null) {
             return null;
         }
