@@ -91,8 +91,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
             ". This group has only files, because the plugin was given its id. " + RaftDirectory.TWO_WAYS
                     + ". If you need none of this group's files, first move its Raft directory and its storage root away on every member";
 
-    private final Manifest manifest;
-    private final StateMachineObserver observer;
+    /** Only {@link #notifyGroupRemove} replaces the manifest and the observer. */
+    private volatile Manifest manifest;
+
+    private volatile StateMachineObserver observer;
     private final BackgroundSnapshot snapshots;
     private final SnapshotFiles files;
     /** The directories that have passed {@link #requireOwn}. */
@@ -131,7 +133,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         this.observer = observer;
         this.snapshots = new BackgroundSnapshot(
                 "manifest-snapshot-" + manifest.group(),
-                manifest::log,
+                () -> this.manifest.log(),
                 this::onSnapshotWritten,
                 disk,
                 System::nanoTime);
@@ -139,7 +141,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         manifest.pause();
     }
 
-    /** The manifest. It is not settled until {@link #initialize} has loaded it. */
+    /** The manifest. It is not settled until {@link #initialize} has loaded it, and empty after the group is removed. */
     public Manifest manifest() {
         return manifest;
     }
@@ -579,9 +581,18 @@ public final class ManifestStateMachine extends BaseStateMachine {
         tell(o -> o.logFailed(cause));
     }
 
+    /**
+     * Ratis 3.3.0 can keep a removed group in the heap, through streams that it has left open to a follower. So this
+     * object drops the manifest and all other parts of the group.
+     */
     @Override
     public void notifyGroupRemove() {
         observer.groupRemoved();
+        Manifest empty = new Manifest(manifest.group());
+        empty.pause();
+        manifest = empty;
+        observer = StateMachineObserver.NONE;
+        memberHandler = null;
     }
 
     private void tell(Consumer<StateMachineObserver> event) {

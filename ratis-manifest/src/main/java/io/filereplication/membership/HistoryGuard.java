@@ -75,10 +75,10 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     }
 
     /** The responses of one call. After a rejection, the server's own responses to earlier messages are dropped. */
-    private static final class Responses<Q, R> extends SimpleForwardingServerCall<Q, R> {
+    private final class Responses<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private boolean isRejected;
-        /** The group whose log the requests change. A stream of RPCs has one group. */
-        private volatile @Nullable Participation group;
+        /** The group whose log the requests change. A stream of RPCs has one group, and can outlive it. */
+        private volatile @Nullable RaftGroupId group;
 
         Responses(ServerCall<Q, R> call) {
             super(call);
@@ -97,7 +97,8 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
         @Override
         public synchronized void sendMessage(R message) {
-            Participation changed = group;
+            RaftGroupId id = group;
+            Participation changed = id == null ? null : groups.apply(id);
             if (changed != null) {
                 changed.logChanged();
             }
@@ -201,7 +202,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         if (request == null || group == null || participation == null) {
             return CompletableFuture.completedFuture(Optional.empty());
         }
-        responses.group = participation;
+        responses.group = group;
         NodeId self = participation.peers().self;
         NodeId from = RaftIds.nodeId(request.getRequestorId());
         String to = request.getReplyId().toStringUtf8();

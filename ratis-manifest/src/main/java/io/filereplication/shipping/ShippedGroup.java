@@ -7,6 +7,7 @@ import io.filereplication.time.Scheduler;
 import io.filereplication.workaround.InstalledSnapshotFix;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
@@ -33,10 +34,12 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     private final StateMachine own;
     private final ApplicationState application;
     private final RaftGroupId group;
-    private final SnapshotParts.Opener opener;
     private final long entriesPerSnapshot;
 
-    /** Null until {@link #open}. */
+    /** Null after {@link #onGroupRemoved}. */
+    private volatile SnapshotParts.@Nullable Opener opener;
+
+    /** Null until {@link #open}, and after {@link #onGroupRemoved}. */
     private volatile @Nullable Opened opened;
 
     /** True once a {@link SnapshotGate} has requested a decision. */
@@ -100,7 +103,8 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
 
     private Opened wire(RaftServer server, Installation installation) throws IOException {
         SnapshotDirectories directories = installation.directories;
-        SnapshotParts parts = opener.open(server, directories.work(), directories.downloaded());
+        SnapshotParts parts = Objects.requireNonNull(opener, "The group was removed")
+                .open(server, directories.work(), directories.downloaded());
         CatchUpLease lease = new CatchUpLease(own, server.getId(), parts.download());
         SnapshotInstaller installer = new SnapshotInstaller(application, installation, parts, lease);
         StoreHistory history = new StoreHistory(parts, installer);
@@ -243,5 +247,11 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
         if (now != null) {
             now.closeParts().run();
         }
+    }
+
+    /** Drops the closed parts, which refer to a manifest, because Ratis 3.3.0 can keep a removed group in the heap. */
+    void onGroupRemoved() {
+        opener = null;
+        opened = null;
     }
 }

@@ -76,8 +76,10 @@ public final class ShippedStateMachine
         own.initialize(server, id, storage);
         try {
             Installation installation = shipped.open(server, storage, before, log);
-            events = new ShippedEvents(
-                    own, RaftGroupMemberId.valueOf(server.getId(), group), installation::onGroupRemoved);
+            events = new ShippedEvents(own, RaftGroupMemberId.valueOf(server.getId(), group), () -> {
+                installation.onGroupRemoved();
+                shipped.onGroupRemoved();
+            });
         } finally {
             if (events == null) {
                 Closer.closeQuietly(own);
