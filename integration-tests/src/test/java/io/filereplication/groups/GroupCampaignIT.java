@@ -24,17 +24,19 @@ import org.slf4j.LoggerFactory;
 class GroupCampaignIT {
     private static final Logger LOG = LoggerFactory.getLogger(GroupCampaignIT.class);
     private static final String MINUTES = "groups.minutes";
+    private static final int MAX_FAILURES = 3;
 
     @TempDir
     Path directory;
 
+    /** This seed follows the checklist, restarts a group of one, moves it, deletes it, and restarts its server. */
     @Test
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theRulesHoldInTheSeedOfEachBuild() throws Exception {
-        run(1, 14);
+        run(39, 7);
     }
 
-    /** Begins new seeds until the time is over. */
+    /** Begins new seeds until the time is over, or several have failed. */
     @Test
     @EnabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theRulesHoldInManySeeds() throws Exception {
@@ -49,13 +51,15 @@ class GroupCampaignIT {
                 failed.add(seed);
             }
             seed++;
-        } while (!end.isOver());
+        } while (!end.isOver() && failed.size() < MAX_FAILURES);
         assertThat(failed).as("failed seeds; the test's output has their steps").isEmpty();
     }
 
     private void run(long seed, int length) throws Exception {
-        var habits = new Server.Habits(!Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0);
-        Program program = new Program(Files.createDirectory(directory.toRealPath().resolve("seed-" + seed)), habits);
+        var habits =
+                new Server.Habits(!Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0, seed % 5 == 0);
+        Program program =
+                new Program(Files.createDirectory(directory.toRealPath().resolve("seed-" + seed)), habits);
         try (Rules rules = new Rules(program)) {
             program.start();
             for (Step step : Plan.of(seed, length)) {

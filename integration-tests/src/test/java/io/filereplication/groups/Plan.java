@@ -71,8 +71,9 @@ final class Plan {
         if (group.members().contains(stopped)) {
             startStopped();
         }
-        List<Integer> others =
-                runningServers().stream().filter(server -> !group.livesOn(server)).toList();
+        List<Integer> others = runningServers().stream()
+                .filter(server -> !group.livesOn(server))
+                .toList();
         int dice = random.nextInt(100);
         if (group.isDeleted) {
             group.isDeleted = false;

@@ -12,14 +12,11 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Set;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -157,20 +154,28 @@ final class Program {
 
     void write(Group group) {
         Message number = Message.valueOf(Integer.toString(++group.writes));
-        sendToLeader("accepts a write", group, membersOf(group), raft -> raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
-                .setClientId(ClientId.randomId())
-                .setServerId(raft.getId())
-                .setGroupId(group.id)
-                .setMessage(number)
-                .setType(RaftClientRequest.writeRequestType())
-                .build()));
+        sendToLeader(
+                "accepts a write",
+                group,
+                membersOf(group),
+                raft -> raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
+                        .setClientId(ClientId.randomId())
+                        .setServerId(raft.getId())
+                        .setGroupId(group.id)
+                        .setMessage(number)
+                        .setType(RaftClientRequest.writeRequestType())
+                        .build()));
     }
 
     private void configure(Group group, List<Server> candidates) {
         List<RaftPeer> voters = peers(group.layout.voters, RaftPeerRole.FOLLOWER);
         List<RaftPeer> listeners = peers(group.layout.listeners, RaftPeerRole.LISTENER);
-        sendToLeader("changes its members", group, candidates, raft -> raft.setConfigurationAsync(
-                new SetConfigurationRequest(ClientId.randomId(), raft.getId(), group.id, 1, voters, listeners)));
+        sendToLeader(
+                "changes its members",
+                group,
+                candidates,
+                raft -> raft.setConfigurationAsync(new SetConfigurationRequest(
+                        ClientId.randomId(), raft.getId(), group.id, 1, voters, listeners)));
     }
 
     private static void sendToLeader(
@@ -223,7 +228,9 @@ final class Program {
 
     private List<RaftPeer> peers(Collection<Integer> numbers, RaftPeerRole role) {
         return numbers.stream()
-                .map(number -> RaftPeer.newBuilder(servers.get(number).peer).setStartupRole(role).build())
+                .map(number -> RaftPeer.newBuilder(servers.get(number).peer)
+                        .setStartupRole(role)
+                        .build())
                 .toList();
     }
 
@@ -232,6 +239,8 @@ final class Program {
         for (Server server : servers) {
             server.stop();
         }
-        assertThat(background.awaitTermination(1, TimeUnit.MINUTES)).as("all puts have ended").isTrue();
+        assertThat(background.awaitTermination(1, TimeUnit.MINUTES))
+                .as("all puts have ended")
+                .isTrue();
     }
 }

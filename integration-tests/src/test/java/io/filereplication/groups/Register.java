@@ -5,6 +5,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
@@ -46,6 +47,12 @@ final class Register extends BaseStateMachine {
         }
     }
 
+    /** Without its own transfer, Ratis notifies every new member. Null means that there is no snapshot. */
+    @Override
+    public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
+        return CompletableFuture.supplyAsync(() -> null);
+    }
+
     @Override
     public StateMachineStorage getStateMachineStorage() {
         return snapshots;
@@ -54,7 +61,8 @@ final class Register extends BaseStateMachine {
     @Override
     public long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();
-        Path file = snapshots.getSnapshotFile(applied.getTerm(), applied.getIndex()).toPath();
+        Path file =
+                snapshots.getSnapshotFile(applied.getTerm(), applied.getIndex()).toPath();
         Files.writeString(file, Integer.toString(writes));
         FileInfo written = new FileInfo(file, MD5FileUtil.computeAndSaveMd5ForFile(file.toFile()));
         snapshots.updateLatestSnapshot(new SingleFileSnapshotInfo(written, applied));
@@ -64,7 +72,8 @@ final class Register extends BaseStateMachine {
     @Override
     public CompletableFuture<Message> applyTransaction(TransactionContext transaction) {
         LogEntryProto entry = transaction.getLogEntry();
-        int number = Integer.parseInt(entry.getStateMachineLogEntry().getLogData().toStringUtf8());
+        int number =
+                Integer.parseInt(entry.getStateMachineLogEntry().getLogData().toStringUtf8());
         if (number == writes + 1) {
             writes = number;
         }

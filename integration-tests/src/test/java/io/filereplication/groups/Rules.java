@@ -11,13 +11,11 @@ import io.filereplication.manifest.RaftDirectory;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.lang.management.ManagementFactory;
-import java.lang.ref.WeakReference;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -27,6 +25,7 @@ import javax.management.JMException;
 import javax.management.ObjectName;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.awaitility.Awaitility;
 import org.awaitility.core.ThrowingRunnable;
 
@@ -49,15 +48,18 @@ final class Rules implements AutoCloseable {
     private final Program program;
     private final PrintStream standardError = System.err;
     private final List<String> errors = new CopyOnWriteArrayList<>();
-    /** The manifests and logs of the file groups, with their owners. A log has its write buffer in direct memory. */
-    private final Map<Object, String> inMemory = new WeakHashMap<>();
+    /** The manifests that are in the heap, with their owners. */
+    private final Map<Manifest, String> manifests = new WeakHashMap<>();
+    /** The same for the logs of the file groups. An open log has its write buffer in direct memory. */
+    private final Map<RaftLog, String> logs = new WeakHashMap<>();
 
     Rules(Program program) {
         this.program = program;
         System.setErr(new PrintStream(standardError, true, UTF_8) {
             @Override
             public void println(String line) {
-                if (String.valueOf(line).contains(" ERROR ")) {
+                // Ratis logs the second text for any group that gets a message while it starts or closes.
+                if (line != null && line.contains("] ERROR ") && !line.contains("Failed appendEntries*")) {
                     errors.add(line);
                 }
                 super.println(line);
@@ -91,9 +93,9 @@ final class Rules implements AutoCloseable {
             for (Server server : program.membersOf(group)) {
                 String owner = server + "@" + fileGroupOf(group);
                 try {
-                    inMemory.put(server.withFiles().group(group.id).manifest(), "the manifest of " + owner);
+                    manifests.put(server.withFiles().group(group.id).manifest(), owner);
                     RaftServer.Division files = server.withFiles().server().getDivision(fileGroupOf(group));
-                    inMemory.put(files.getRaftLog(), "the log of " + owner);
+                    logs.put(files.getRaftLog(), owner);
                 } catch (IOException | IllegalArgumentException | IllegalStateException e) {
                     // The server is down, or its file group has not started yet.
                 }
@@ -106,7 +108,8 @@ final class Rules implements AutoCloseable {
         for (Server server : program.servers) {
             assertThat(server.raft().getGroupIds())
                     .as("Rule 1: the groups of %s", server)
-                    .containsExactlyInAnyOrderElementsOf(groupsOf(server).stream().map(group -> group.id).toList());
+                    .containsExactlyInAnyOrderElementsOf(
+                            groupsOf(server).stream().map(group -> group.id).toList());
         }
         if (program.hasFiles) {
             livingGroups().forEach(this::checkFiles);
@@ -130,8 +133,11 @@ final class Rules implements AutoCloseable {
         for (Server server : program.membersOf(group)) {
             await("Rule 2: " + server + " has all files of " + group.id, () -> {
                 for (String name : group.files) {
-                    assertThat(server.files(group.id).get(FilePath.of(name))).as(name).isNotNull();
-                    assertThat(homeOf(group, server).resolve("files").resolve(name)).hasContent(name);
+                    assertThat(server.files(group.id).get(FilePath.of(name)))
+                            .as(name)
+                            .isNotNull();
+                    assertThat(homeOf(group, server).resolve("files").resolve(name))
+                            .hasContent(name);
                 }
             });
         }
@@ -139,7 +145,9 @@ final class Rules implements AutoCloseable {
 
     private void checkCosts() {
         for (Group group : program.groups) {
-            assertThat(errors).as("Rule 3: errors in the log").noneMatch(line -> line.contains(fileGroupOf(group).toString()));
+            assertThat(errors)
+                    .as("Rule 3: errors in the log")
+                    .noneMatch(line -> line.contains(fileGroupOf(group).toString()));
             for (Server server : program.servers) {
                 if (!groupsOf(server).contains(group)) {
                     await("Rule 3: " + group.id + " has left " + server, () -> assertHasLeft(group, server));
@@ -150,7 +158,10 @@ final class Rules implements AutoCloseable {
         if (livingGroups().isEmpty()) {
             await("Rule 3: the memory is free", COLLECTION_INTERVAL, () -> {
                 collectGarbage();
-                assertThat(inMemory.values()).isEmpty();
+                assertThat(manifests.values()).as("manifests in the heap").isEmpty();
+                logs.forEach((log, owner) -> assertThat(log.isOpened())
+                        .as("the log of %s is open", owner)
+                        .isFalse());
             });
         }
     }
@@ -167,7 +178,9 @@ final class Rules implements AutoCloseable {
                         || file.startsWith(server.directoryOf(ofFiles).toString()))
                 .as("descriptors")
                 .isEmpty();
-        assertThat(homeOf(group, server).resolve("control.socket")).doesNotExist();
+        assertThat(server.directoryOf(ofFiles))
+                .as("a log for which the next start needs direct memory")
+                .doesNotExist();
     }
 
     private static List<String> openFiles() throws IOException {
@@ -196,8 +209,10 @@ final class Rules implements AutoCloseable {
             for (Server server : program.servers) {
                 text.append("  %s own: %s%n".formatted(server, describe(server.raft(), group.id)));
                 if (program.hasFiles) {
-                    text.append("     files: %s %s%n".formatted(
-                            describe(server.withFiles().server(), fileGroupOf(group)), problems(server, group)));
+                    text.append("     files: %s %s%n"
+                            .formatted(
+                                    describe(server.withFiles().server(), fileGroupOf(group)),
+                                    problems(server, group)));
                 }
             }
         }
@@ -207,7 +222,8 @@ final class Rules implements AutoCloseable {
     private static String describe(RaftServer server, RaftGroupId id) {
         try {
             RaftServer.Division division = server.getDivision(id);
-            return division.getInfo().getLifeCycleState() + " " + division.getInfo().getCurrentRole() + " " + division.getRaftConf();
+            return division.getInfo().getLifeCycleState() + " "
+                    + division.getInfo().getCurrentRole() + " " + division.getRaftConf();
         } catch (IOException e) {
             return "absent";
         }
@@ -226,7 +242,9 @@ final class Rules implements AutoCloseable {
     }
 
     private List<Group> groupsOf(Server server) {
-        return livingGroups().stream().filter(group -> program.membersOf(group).contains(server)).toList();
+        return livingGroups().stream()
+                .filter(group -> program.membersOf(group).contains(server))
+                .toList();
     }
 
     private static Path homeOf(Group group, Server server) {

@@ -44,12 +44,16 @@ final class Server {
      * @param hasFiles false for Ratis's own builder, without any call of ours
      * @param followsChecklist true if the program applies the settings of our checklist for production
      * @param removesRemotely true if the program removes its groups through a {@link RaftClient}
+     * @param transfersSnapshots true if the program switches Ratis's transfer off, so that we ship the manifests
      */
-    record Habits(boolean hasFiles, boolean followsChecklist, boolean removesRemotely) {}
+    record Habits(boolean hasFiles, boolean followsChecklist, boolean removesRemotely, boolean transfersSnapshots) {}
 
     Server(int number, Path parent, Habits habits) {
         this.habits = habits;
-        peer = RaftPeer.newBuilder().setId("s" + number).setAddress(LOOPBACK + ":" + raftPort).build();
+        peer = RaftPeer.newBuilder()
+                .setId("s" + number)
+                .setAddress(LOOPBACK + ":" + raftPort)
+                .build();
         raftDirectory = parent.resolve(peer.getId() + "/raft");
         dataDirectory = parent.resolve(peer.getId() + "/data");
     }
@@ -80,8 +84,11 @@ final class Server {
         RaftServerConfigKeys.setStorageDir(properties, List.of(raftDirectory.toFile()));
         GrpcConfigKeys.Server.setHost(properties, LOOPBACK);
         GrpcConfigKeys.Server.setPort(properties, raftPort);
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, !habits.transfersSnapshots());
         if (habits.hasFiles() && habits.followsChecklist()) {
-            FileReplicationConfigKeys.applyRecommended(properties);
+            // Ratis's default. A batch of log messages keeps its group in the heap, which would delay each seed.
+            properties.set(GrpcConfigKeys.Server.LOG_MESSAGE_BATCH_DURATION_KEY, "5s");
+            FileReplicationConfigKeys.applyRecommendedExceptSnapshots(properties);
             properties.set(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
         } else {
             // The timeouts of IoTDB.

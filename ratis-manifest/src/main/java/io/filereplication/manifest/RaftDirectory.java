@@ -126,7 +126,7 @@ public final class RaftDirectory {
         return directory.resolveSibling(directory.getFileName() + ".without-log");
     }
 
-    /** The place of a file group's directory from an unwanted removal until the next start. */
+    /** The place of a file group's directory while the server does not serve that group. */
     public static Path removed(Path directory) {
         return directory.resolveSibling(directory.getFileName() + ".removed");
     }

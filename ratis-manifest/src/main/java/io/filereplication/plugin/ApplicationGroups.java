@@ -1,148 +1,353 @@
 package io.filereplication.plugin;
 
+import io.filereplication.FileEntry;
+import io.filereplication.FileEvents;
 import io.filereplication.StorageException;
-import io.filereplication.disk.DurableFiles;
-import io.filereplication.setup.LocalServer;
-import io.filereplication.time.Scheduler;
+import io.filereplication.departure.KnownServers;
+import io.filereplication.departure.KnownServers.State;
+import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
+import io.filereplication.plugin.GroupTracker.Duty;
+import io.filereplication.setup.FileGroupDirectories;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.io.UncheckedIOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.UnaryOperator;
+import java.util.function.BooleanSupplier;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.util.function.CheckedRunnable;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Gives each group of a {@link FileReplicationServer} its files, for as long as the server has the group. The call of the registry shows
- * that a group is added. Ratis reports a removal only to the application's state machine, so this class polls for removals.
+ * Gives each group of a {@link FileReplicationServer} its files. The call of the registry shows that a group is added.
+ * Ratis reports a removal only to the application's state machine, so this class polls for removals.
  *
- * <p>Thread-safe. The lock is held while storage is opened or closed, so that a group which is removed and added again keeps that order.
+ * <pre>
+ *           removed            released              deleteFiles
+ *   beside ---------> leaving ----------> set aside ------------> gone
+ *      ^                 |  ^--- recalled ---|
+ *      +-- added again --+-------------------+
+ * </pre>
+ *
+ * <p>Thread-safe. The lock is held while storage is opened or closed, so that a group which is removed and added again
+ * keeps that order. Ratis calls the registry on the one thread that starts all groups, so no code waits for the start of
+ * a group while it holds the lock.
  */
 final class ApplicationGroups implements StateMachine.Registry {
+    private static final Logger LOG = LoggerFactory.getLogger(ApplicationGroups.class);
     private static final Duration INTERVAL = Duration.ofSeconds(1);
 
     private final GroupTable table;
-    private final LocalServer local;
-    private final Scheduler scheduler;
-    private final Path home;
-    private final @Nullable RaftGroupId first;
+    private final GroupHomes homes;
     private final StateMachine.Registry registry;
-    private final UnaryOperator<GroupSettings> options;
-    /** The application's groups that have files. Changed only under the lock. */
-    private final Set<RaftGroupId> withFiles = ConcurrentHashMap.newKeySet();
+    private final NodeLog log;
+    /** The application's groups that the server has. Changed only under the lock. */
+    private final Set<RaftGroupId> present = ConcurrentHashMap.newKeySet();
+    /** The settings of the groups whose files are open. Those that are not {@link #present} are leaving. */
+    private final Map<RaftGroupId, GroupSettings> open = new HashMap<>();
+    /** The settings with which the next poll opens the files of a group again. */
+    private final Map<RaftGroupId, GroupSettings> toReopen = new HashMap<>();
+
+    private final Set<RaftGroupId> beingDeleted = new HashSet<>();
     /** The registry's replies for the stored groups, until the server requests them. */
     private final Map<RaftGroupId, @Nullable StateMachine> prepared = new HashMap<>();
 
-    /** {@code first} is the group that the server is built with. */
-    ApplicationGroups(
-            FileReplicationPlugin plugin,
-            Path home,
-            @Nullable RaftGroupId first,
-            StateMachine.Registry registry,
-            UnaryOperator<GroupSettings> options) {
-        this.table = plugin.groups();
-        this.local = table.server;
-        this.scheduler = table.scheduler;
-        this.home = home;
-        this.first = first;
+    ApplicationGroups(GroupTable table, GroupHomes homes, StateMachine.Registry registry) {
+        this.table = table;
+        this.homes = homes;
         this.registry = registry;
-        this.options = options;
+        this.log = NodeLog.of(table.shared.self, null, table.scheduler);
     }
 
-    /** Opens the files of the groups that the server will start with, because Ratis may load a file group before the application's group. */
+    /**
+     * Opens the files of the groups that the server will start with, because Ratis may load a file group before the
+     * application's group. Sets all other file groups aside, because Ratis gives each log a large buffer.
+     */
     synchronized ApplicationGroups start() throws IOException {
+        Set<RaftGroupId> besideKnown = new HashSet<>();
+        homes.ids().forEach(id -> besideKnown.add(GroupBeside.idOf(id)));
+        RaftGroupId first = homes.first();
         if (first != null) {
-            prepared.put(first, open(first));
+            prepared.put(first, add(first));
         }
         for (RaftGroupId id : table.storedIds()) {
-            if (!prepared.containsKey(id) && table.find(id) == null && !table.isFormerFileGroup(id)) {
-                prepared.put(id, open(id));
+            boolean isOfFiles = besideKnown.contains(id) || table.find(id) != null || table.isFormerFileGroup(id);
+            if (!isOfFiles && !prepared.containsKey(id)) {
+                prepared.put(id, add(id));
             }
         }
-        scheduler.executeAfter(INTERVAL, this::stopRemoved);
+        for (RaftGroupId id : table.storedIds()) {
+            if (table.find(id) == null && !prepared.containsKey(id) && FileGroupDirectories.mayBeBeside(id)) {
+                directoriesOf(id).bringBack(); // frees the name if an older release has created the group again
+                directoriesOf(id).setAside();
+            }
+        }
+        for (RaftGroupId ofFiles : besideKnown) {
+            if (table.find(ofFiles) == null && wasServing(ofFiles)) {
+                table.onRecalled(ofFiles);
+            }
+        }
+        table.scheduler.executeAfter(INTERVAL, this::poll);
         return this;
+    }
+
+    /** The remains of a removed group must not prevent the start. */
+    private boolean wasServing(RaftGroupId ofFiles) {
+        try {
+            return KnownServers.read(directoriesOf(ofFiles))
+                            .orElse(KnownServers.NONE)
+                            .state()
+                    == State.SERVING;
+        } catch (IOException e) {
+            log.warn(LOG, "cannot read the last members of the file group {}: {}", ofFiles, Reasons.of(e));
+            return false;
+        }
     }
 
     /** Returns true if the application has supplied the state machine of this group. Never blocks. */
     boolean contains(RaftGroupId id) {
-        return withFiles.contains(id);
+        return present.contains(id);
     }
 
     @Override
     @SuppressWarnings("NullAway") // Ratis's interface is not annotated.
     public synchronized StateMachine apply(RaftGroupId id) {
         try {
-            return prepared.containsKey(id) ? prepared.remove(id) : open(id);
+            while (beingDeleted.contains(id)) {
+                wait();
+            }
+            return prepared.containsKey(id) ? prepared.remove(id) : add(id);
         } catch (IOException e) {
             throw new UncheckedIOException(e.getMessage(), e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new UncheckedIOException(new InterruptedIOException("The files of " + id + " are being deleted"));
         }
     }
 
-    private @Nullable StateMachine open(RaftGroupId id) throws IOException {
+    private @Nullable StateMachine add(RaftGroupId id) throws IOException {
         StateMachine own = registry.apply(id);
         if (own == null) {
             return null;
         }
-        // The group was removed and added again between two polls. Its manifest may be in the former state machine.
-        stop(id);
-        // A group keeps its directory, also if a later start does not name the same group in setGroup.
-        Path further = home.resolve("groups").resolve(id.getUuid().toString());
-        Path ofHome = home.resolve("group-" + id.getUuid());
-        boolean hasHome = !Files.exists(further) && (id.equals(first) || Files.exists(ofHome));
-        Path directory = hasHome ? home : further;
-        GroupSettings settings = options.apply(GroupSettings.of(id, directory.resolve("files")));
-        if (!settings.group().equals(id)) {
-            throw new IllegalArgumentException("configureGroups has returned settings of " + settings.group() + " for "
-                    + id + ": derive them from the settings that the function gets");
+        GroupSettings settings = homes.settingsOf(id);
+        // Files that are still open have settings which may refer to the former state machine.
+        if (tryClose(id)) {
+            openFiles(settings);
+        } else {
+            besideOf(id).ifPresent(beside -> beside.tracker().onAddedAgain());
+            if (!settings.equals(open.get(id))) {
+                toReopen.put(id, settings);
+            }
         }
+        present.add(id);
+        return own;
+    }
+
+    @SuppressWarnings("ReferenceEquality") // The puller collects no events for this constant.
+    private void openFiles(GroupSettings settings) throws IOException {
+        RaftGroupId id = settings.group();
         try {
-            if (settings.manifest() == null) {
+            if (settings.manifest() != null) {
+                table.add(settings, null);
+            } else if (settings.events() == FileEvents.NONE) {
                 table.addBeside(settings);
             } else {
-                table.add(settings, null);
+                table.addBeside(settings.withEvents(new EventsWhile(() -> contains(id), settings.events())));
             }
         } catch (StorageException e) {
             throw new IOException(e.getMessage(), e);
         }
-        withFiles.add(id);
-        if (hasHome && !Files.exists(ofHome)) {
-            Files.createDirectories(home);
-            DurableFiles.LOCAL.create(ofHome);
+        open.put(id, settings);
+        besideOf(id).ifPresent(beside -> beside.removal().keepLogAlways());
+        table.require(id).openControlSocket(homes.register(id));
+    }
+
+    /** Returns false while the file group starts. Ratis 3.3.0 would forget it, but keep its directory locked. */
+    private boolean tryClose(RaftGroupId id) {
+        if (open.containsKey(id)) {
+            if (!besideOf(id).map(GroupBeside::tryStop).orElse(true)) {
+                return false;
+            }
+            table.removeBeside(id);
+            table.remove(id);
+            open.remove(id);
         }
-        table.require(id).openControlSocket(directory);
-        return own;
+        toReopen.remove(id);
+        return true;
     }
 
-    /** Stops the files of each group that the server has removed. Repeats until the plugin is closed. */
-    private synchronized void stopRemoved() {
-        scheduler.executeAfter(INTERVAL, this::stopRemoved);
-        RaftServer server = local.started();
-        if (server != null) {
-            Set<RaftGroupId> removed = new HashSet<>(withFiles);
-            server.getGroupIds().forEach(removed::remove);
-            // If a starting group is removed, Ratis 3.3.0 forgets it, but keeps its directory locked.
-            removed.removeIf(this::isFileGroupStarting);
-            removed.forEach(this::stop);
+    /** Repeats until the plugin is closed. Takes the lock for one group at a time, because an addition waits for it. */
+    private void poll() {
+        try {
+            RaftServer server = table.server.started();
+            if (server != null) {
+                noteRemovals(server).forEach(id -> attempt(id, () -> advance(id)));
+                table.takeRecalled().forEach(ofFiles -> attempt(ofFiles, () -> resume(ofFiles)));
+            }
+        } finally {
+            table.scheduler.executeAfter(INTERVAL, this::poll);
         }
     }
 
-    private boolean isFileGroupStarting(RaftGroupId id) {
-        return table.beside(GroupBeside.idOf(id)).map(GroupBeside::isAdding).orElse(false);
+    private void attempt(RaftGroupId id, CheckedRunnable<IOException> step) {
+        try {
+            if (!Thread.currentThread().isInterrupted()) {
+                step.run();
+            }
+        } catch (IOException | RuntimeException e) {
+            if (!Thread.currentThread().isInterrupted()) {
+                log.failure(LOG, "cannot open or close the files of {}: {}", id, Reasons.of(e));
+            }
+        }
     }
 
-    private void stop(RaftGroupId id) {
-        if (!withFiles.remove(id)) {
+    /** Returns the groups that may need a step. */
+    private synchronized Set<RaftGroupId> noteRemovals(RaftServer server) {
+        Set<RaftGroupId> served = new HashSet<>();
+        server.getGroupIds().forEach(served::add);
+        present.retainAll(served);
+        toReopen.keySet().retainAll(served);
+        Set<RaftGroupId> ids = new HashSet<>(open.keySet());
+        ids.addAll(toReopen.keySet());
+        return ids;
+    }
+
+    private synchronized void advance(RaftGroupId id) throws IOException {
+        GroupSettings settings = toReopen.getOrDefault(id, open.get(id));
+        GroupBeside beside = besideOf(id).orElse(null);
+        if (settings == null) {
             return;
         }
-        table.removeBeside(id);
-        table.remove(id);
+        if (contains(id)) {
+            if (toReopen.containsKey(id)
+                    || (beside != null && beside.tracker().isStranded() && table.followsMembers())) {
+                reopen(settings);
+            }
+        } else if (beside == null || beside.removal().problem().isPresent()) {
+            release(id, State.UNUSED);
+        } else if (beside.tracker().duty() instanceof Duty.Released released) {
+            release(id, released.state());
+        } else if (beside.tracker().duty() instanceof Duty.Beside) {
+            beside.tracker().onRemoved();
+        } else if (beside.tracker().isStranded()) {
+            reopen(settings);
+        }
+    }
+
+    private void reopen(GroupSettings settings) throws IOException {
+        RaftGroupId id = settings.group();
+        if (tryClose(id)) {
+            log.info(LOG, "opens the files of {} again", id);
+            toReopen.put(id, settings); // so that the next poll tries again after a failure
+            openFiles(settings);
+            toReopen.remove(id);
+        }
+    }
+
+    private void release(RaftGroupId id, State state) throws IOException {
+        if (tryClose(id)) {
+            FileGroupDirectories directories = directoriesOf(GroupBeside.idOf(id));
+            directories.setAside();
+            Optional<KnownServers> known = KnownServers.read(directories);
+            if (known.isPresent()) {
+                known.get().in(state).write(directories);
+            }
+            log.info(LOG, "no longer serves the files of {}, which stay on the disk until deleteFiles is called", id);
+        }
+    }
+
+    /** Opens a file group without the application's group. */
+    private synchronized void resume(RaftGroupId ofFiles) throws IOException {
+        for (RaftGroupId id : homes.ids()) {
+            if (GroupBeside.idOf(id).equals(ofFiles) && isClosed(id) && !homes.isTakenOver(id)) {
+                openFiles(homes.settingsOfRemoved(id));
+                advance(id);
+            }
+        }
+    }
+
+    private boolean isClosed(RaftGroupId id) {
+        return !contains(id) && !open.containsKey(id) && !beingDeleted.contains(id);
+    }
+
+    /** See {@link FileReplicationServer#deleteFiles}. */
+    void deleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
+        new FileDeletion(id, this, table, homes).run(timeout);
+    }
+
+    /** Runs {@code deletion} without the lock, and keeps the files closed meanwhile. Returns false if they are open. */
+    boolean whileClosed(RaftGroupId id, CheckedRunnable<IOException> deletion) throws IOException {
+        synchronized (this) {
+            if (!isClosed(id)) {
+                return false;
+            }
+            beingDeleted.add(id);
+        }
+        try {
+            deletion.run();
+            return true;
+        } finally {
+            synchronized (this) {
+                beingDeleted.remove(id);
+                notifyAll();
+            }
+        }
+    }
+
+    private Optional<GroupBeside> besideOf(RaftGroupId id) {
+        return table.beside(GroupBeside.idOf(id));
+    }
+
+    private FileGroupDirectories directoriesOf(RaftGroupId ofFiles) {
+        return new FileGroupDirectories(ofFiles, table.shared.properties);
+    }
+
+    /** The application expects no events of a group that it has removed, although its files may still change. */
+    private record EventsWhile(BooleanSupplier isWanted, FileEvents listener) implements FileEvents {
+        private FileEvents target() {
+            return isWanted.getAsBoolean() ? listener : NONE;
+        }
+
+        @Override
+        public void onSwitched(List<FileEntry> published, List<FileEntry> removed) {
+            target().onSwitched(published, removed);
+        }
+
+        @Override
+        public void onPublished(FileEntry entry) {
+            target().onPublished(entry);
+        }
+
+        @Override
+        public void onReplaced(FileEntry before, FileEntry entry) {
+            target().onReplaced(before, entry);
+        }
+
+        @Override
+        public void onRemoved(FileEntry entry) {
+            target().onRemoved(entry);
+        }
+
+        @Override
+        public void onReadinessChanged(boolean ready) {
+            target().onReadinessChanged(ready);
+        }
+
+        @Override
+        public void onMissed(long count) {
+            target().onMissed(count);
+        }
     }
 }

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.protocol.GroupListReply;
 import org.apache.ratis.protocol.GroupListRequest;
+import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
@@ -47,6 +48,12 @@ final class ApplicationServer implements InvocationHandler {
             case "getGroups" -> groups();
             case "getGroupList" -> list((GroupListRequest) arguments[0]);
             case "getGroupListAsync" -> CompletableFuture.completedFuture(list((GroupListRequest) arguments[0]));
+            case "groupManagement", "groupManagementAsync" -> {
+                if (arguments[0] instanceof GroupManagementRequest request && request.getRemove() != null) {
+                    owned.plugin.groups().beforeRemoval(request.getRemove().getGroupId());
+                }
+                yield forward(method, arguments);
+            }
             case "equals" -> proxy == arguments[0];
             default -> forward(method, arguments);
         };

@@ -5,6 +5,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.GroupMembers;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Deadline;
+import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -105,7 +106,8 @@ final class CommittedMembers {
         }
     }
 
-    private static boolean isSettled(RaftServer.Division division, RaftConfiguration own) {
+    /** Returns true if {@code own} is committed, and this server is its member and follows a leader. */
+    static boolean isSettled(RaftServer.Division division, RaftConfiguration own) {
         return division.getInfo().isAlive()
                 && GroupBeside.isCurrent(division, own)
                 && division.getRaftLog().getLastCommittedIndex() >= own.getLogEntryIndex()
@@ -148,7 +150,7 @@ final class CommittedMembers {
                     members.voters().stream()
                             .filter(peer -> !candidates.contains(peer))
                             .forEach(candidates::add);
-                } else if (info.getConf().orElseThrow().getOldPeersCount() == 0 && awaitCommit(candidate, info)) {
+                } else if (awaitCommit(candidate, info, admin, context.scheduler())) {
                     found = new Found(members, candidate.getId(), own);
                     return Optional.of(members);
                 }
@@ -159,18 +161,41 @@ final class CommittedMembers {
         return Optional.empty();
     }
 
-    /** The reply has no index for its configuration, so the leader must commit all entries that it had then, in the same term. */
-    private boolean awaitCommit(RaftPeer leader, GroupInfoReply first) throws IOException, InterruptedException {
+    /** Like {@link #request}, but finds the leader only if it is one of {@code servers}, and needs no open group. */
+    static Optional<GroupMembers> confirmedBy(
+            List<RaftPeer> servers, RaftGroupId group, AdminClient admin, Scheduler time) throws InterruptedException {
+        for (RaftPeer server : servers) {
+            try {
+                GroupInfoReply info = admin.info(group, server);
+                if (info.getRoleInfoProto().hasLeaderInfo() && awaitCommit(server, info, admin, time)) {
+                    return Optional.of(GroupMembers.of(info));
+                }
+            } catch (IOException | RuntimeException e) {
+                LOG.debug("{} does not report the members of {}", server, group, e);
+            }
+        }
+        return Optional.empty();
+    }
+
+    /**
+     * Returns false for a joint configuration. The reply has no index for its configuration, so the leader must commit
+     * all entries that it had then, in the same term.
+     */
+    private static boolean awaitCommit(RaftPeer leader, GroupInfoReply first, AdminClient admin, Scheduler time)
+            throws IOException, InterruptedException {
+        if (first.getConf().orElseThrow().getOldPeersCount() > 0) {
+            return false;
+        }
         long term = first.getRoleInfoProto().getLeaderInfo().getTerm();
         long index = first.getLogInfoProto().getLastEntry().getIndex();
-        Deadline deadline = new Deadline(context.scheduler(), COMMIT_TIMEOUT);
+        Deadline deadline = new Deadline(time, COMMIT_TIMEOUT);
         GroupInfoReply info = first;
         while (info.getRoleInfoProto().getLeaderInfo().getTerm() == term && !deadline.isOver()) {
             if (info.getCommitInfos().stream().anyMatch(member -> member.getCommitIndex() >= index)) {
                 return true;
             }
-            context.scheduler().sleep(COMMIT_INTERVAL);
-            info = admin.info(group, leader);
+            time.sleep(COMMIT_INTERVAL);
+            info = admin.info(first.getRaftGroupId(), leader);
         }
         return false;
     }

@@ -5,11 +5,14 @@ import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.Reasons;
 import io.filereplication.setup.RaftDirectories;
 import java.io.IOException;
+import java.io.InputStream;
 import java.lang.reflect.InvocationTargetException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.Optional;
 import java.util.Properties;
+import java.util.UUID;
 import java.util.stream.Collectors;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -23,6 +26,7 @@ import org.slf4j.LoggerFactory;
  */
 final class ControlDirectory {
     private static final Logger LOG = LoggerFactory.getLogger(ControlDirectory.class);
+    private static final String SOCKET = "control.socket";
     private static final String DESCRIPTION = "control.properties";
     /** This class is above the plugin, and is loaded only for a program that uses it. A shading tool relocates the string too. */
     private static final String CONTROL_SERVER = "io.filereplication.node.command.ControlServer";
@@ -35,7 +39,7 @@ final class ControlDirectory {
     /** Returns the open socket, or nothing after a warning. {@code owner} is the id by which the application knows the group. */
     static Optional<AutoCloseable> open(
             Path directory, ReplicatedGroup group, GroupContext context, RaftGroupId owner) {
-        Path socket = directory.toAbsolutePath().resolve("control.socket");
+        Path socket = directory.toAbsolutePath().resolve(SOCKET);
         if (ModuleLayer.boot().findModule("jdk.net").isEmpty()) {
             context.log().warn(LOG, "runs without the control socket {}: {}", socket, MISSING_MODULE);
             return Optional.empty();
@@ -69,6 +73,33 @@ final class ControlDirectory {
             context.log().warn(LOG, "cannot write {}: {}", file, Reasons.of(e));
         }
         return Optional.of(server);
+    }
+
+    /** The group that has used a directory last. */
+    record Description(RaftGroupId group, Path storageRoot) {}
+
+    /** Returns nothing if the description is missing or damaged, or if the directory was moved or copied since. */
+    static Optional<Description> read(Path directory) throws IOException {
+        try (InputStream in = Files.newInputStream(directory.resolve(DESCRIPTION))) {
+            Properties stored = new Properties();
+            stored.load(in);
+            RaftGroupId group = RaftGroupId.valueOf(UUID.fromString(stored.getProperty("node.group", "")));
+            boolean isInPlace = directory.toRealPath().toString().equals(stored.getProperty("directory"));
+            return Optional.ofNullable(stored.getProperty("node.files"))
+                    .filter(root -> isInPlace)
+                    .map(root -> new Description(group, Path.of(root)));
+        } catch (NoSuchFileException | IllegalArgumentException e) {
+            LOG.debug("{} has no valid {}", directory, DESCRIPTION, e);
+            return Optional.empty();
+        }
+    }
+
+    /** Deletes the files of a closed group, including a socket that a crash has left. */
+    static void delete(Path directory) throws IOException {
+        if (!Files.isRegularFile(directory.resolve(SOCKET))) {
+            Files.deleteIfExists(directory.resolve(SOCKET));
+        }
+        Files.deleteIfExists(directory.resolve(DESCRIPTION));
     }
 
     private static Properties describe(Path directory, GroupContext context) throws IOException {

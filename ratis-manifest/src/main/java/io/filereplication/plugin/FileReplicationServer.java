@@ -6,6 +6,7 @@ import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
@@ -33,8 +34,11 @@ import org.jspecify.annotations.Nullable;
  * FileReplication files = server.files(group.getGroupId());
  * }</pre>
  *
- * <p>A group that is added to the running server gets files too. If the server removes a group, its file group stops, and the files and
- * their manifest stay on the disk. Thread-safe.
+ * <p>A group that is added to the running server gets files too. If you remove a group, the server keeps serving its
+ * files until the file group has removed this server, or until all last known members reply that they lack your group.
+ * The files and their manifest then stay on the disk, and return with the group, unless you call {@link #deleteFiles}.
+ *
+ * <p>Thread-safe.
  */
 public final class FileReplicationServer implements AutoCloseable {
     private final OwnedServer owned;
@@ -68,12 +72,33 @@ public final class FileReplicationServer implements AutoCloseable {
     }
 
     /**
-     * Everything about the files beside one of the application's groups: readiness, status, statistics.
+     * Everything about the files beside one of the application's groups: readiness, status, statistics. Call this method
+     * again after this server has left the group and joined it again, because the earlier object may be closed.
      *
-     * @throws IllegalArgumentException if the server has no such group
+     * @throws IllegalArgumentException if the server has no such group, and no longer serves its files
      */
     public ReplicatedGroup group(RaftGroupId id) {
         return owned.plugin.group(id);
+    }
+
+    /**
+     * Deletes the files of a group that you have removed from this server: the storage root with its trash, and the log
+     * and the markers of the file group. The secret and the other groups stay. Does nothing if the group has no files
+     * here. After a failure or a crash, repeat the call.
+     *
+     * <p>Waits until the files have moved to the group's present members, or all last known members reply that they lack
+     * the group. To use the id of a deleted group for a new one, first make this call on all its former members.
+     *
+     * @param timeout limits the wait, but neither the requests of one attempt nor the deletion
+     * @throws MemberChangeException of the kind {@code INVALID} if the server still has your group or its directory, and
+     *     of the kind {@code TIMED_OUT} if the files may still need this server. Nothing was deleted
+     * @throws IOException if the storage root contains the secret or another group, or a file cannot be deleted
+     * @throws IllegalStateException before {@link #start()} or after {@link #close()}
+     */
+    public void deleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
+        Objects.requireNonNull(id, "id");
+        Objects.requireNonNull(timeout, "timeout");
+        Objects.requireNonNull(owned.application).deleteFiles(id, timeout);
     }
 
     /** The plugin, for metrics and bandwidth limits. This object starts and closes it. */
@@ -140,7 +165,10 @@ public final class FileReplicationServer implements AutoCloseable {
             return this;
         }
 
-        /** The application's group. A server that will be added to a running group gets the group without peers. */
+        /**
+         * The application's group. A voter that will be added to a running group gets the group without peers. A new
+         * listener gets a group that lists only itself, with the startup role {@code LISTENER}.
+         */
         public Builder setGroup(@Nullable RaftGroup members) {
             server.setGroup(members);
             first = members == null || members.getGroupId().equals(RaftGroupId.emptyGroupId())
@@ -234,6 +262,9 @@ public final class FileReplicationServer implements AutoCloseable {
         /**
          * Changes the default settings of each group's files: {@code configureGroups(settings -> settings.withEvents(listener))}. The
          * function gets the id of the application's group, after the registry has made its state machine. Calls add up.
+         *
+         * <p>The function also gets the id of a removed group whose files the server must serve or delete. If it throws
+         * then, the server uses the group's last storage root, and the defaults for all other settings.
          */
         public Builder configureGroups(UnaryOperator<GroupSettings> options) {
             groupOptions = groupOptions.andThen(options)::apply;
@@ -263,7 +294,9 @@ public final class FileReplicationServer implements AutoCloseable {
                     parameters,
                     builder,
                     server,
-                    plugin -> new ApplicationGroups(plugin, home, first, machines, groupOptions).start()));
+                    plugin -> new ApplicationGroups(
+                                    plugin.groups(), new GroupHomes(home, first, groupOptions), machines)
+                            .start()));
         }
 
         /** Ratis would also give the state machine each group that it finds on the disk. */

@@ -28,6 +28,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -45,6 +46,8 @@ final class Following {
     private static final Duration STEP_TIMEOUT = Duration.ofDays(1);
 
     private final GroupContext context;
+    private final RaftGroupId ofApplication;
+    private final GroupTracker tracker;
     private final boolean follows;
     private final CommittedMembers application;
     private final CommittedMembers files;
@@ -64,11 +67,14 @@ final class Following {
     Following(
             GroupContext context,
             RaftGroupId ofApplication,
+            GroupTracker tracker,
             boolean follows,
             UnaryOperator<RaftPeer> where,
             Supplier<MemberChange.Group> groups,
             Function<NodeId, CompletableFuture<?>> handOver) {
         this.context = context;
+        this.ofApplication = ofApplication;
+        this.tracker = tracker;
         this.follows = follows;
         this.application = new CommittedMembers(context, ofApplication, where);
         this.files = new CommittedMembers(context, context.settings().group(), where);
@@ -83,8 +89,19 @@ final class Following {
         time.executeSoon(this::poll);
     }
 
-    /** The difference between the two groups. Reads only memory. */
+    /** The reason why this server stays without the application's group, or else the difference. Reads only memory. */
     Optional<Problem> problem() {
+        return tracker.problem().or(this::difference);
+    }
+
+    /** The servers that may know the leader of the application's group, which may have left all members of the files. */
+    private GroupMembers contacts() {
+        List<RaftPeer> servers = new ArrayList<>(files.last().voters());
+        tracker.lastSurvey().ifPresent(survey -> servers.addAll(survey.serving(ofApplication)));
+        return new GroupMembers(servers, List.of());
+    }
+
+    private Optional<Problem> difference() {
         String detail = obstacle.isEmpty() ? "The leader of the file group is changing its members" : obstacle;
         return difference(
                 application.newest(),
@@ -116,7 +133,7 @@ final class Following {
 
     /** The members that the file group follows; the last known ones while the application has no leader. Empty if it does not follow. Blocks. */
     Optional<GroupMembers> followed() throws InterruptedException {
-        GroupMembers members = follows ? application.request(files.last()).orElseGet(application::last) : null;
+        GroupMembers members = follows ? application.request(contacts()).orElseGet(application::last) : null;
         return Optional.ofNullable(members).filter(known -> !known.voters().isEmpty());
     }
 
@@ -124,7 +141,7 @@ final class Following {
     void awaitRemoved(RaftPeerId server, Duration timeout) throws MemberChangeException, InterruptedException {
         Deadline deadline = new Deadline(time, timeout);
         while (true) {
-            application.refresh(files.last());
+            application.refresh(contacts());
             Optional<GroupMembers> present = files.request(application.newest());
             String reason;
             if (application.newest().find(server) != null) {
@@ -132,9 +149,16 @@ final class Following {
             } else if (present.isEmpty()) {
                 reason = "No leader of the file group confirms its members: start the servers that are down";
             } else if (present.get().find(server) != null) {
-                reason = problem().map(Problem::sentence).orElse("It is a member of the file group");
+                reason = difference().map(Problem::sentence).orElse("It is a member of the file group");
             } else {
                 return;
+            }
+            RaftServer local = context.server().started();
+            if (local != null && local.getLifeCycleState().isClosingOrClosed()) {
+                throw new MemberChangeException(
+                        Kind.NOT_READY,
+                        "Node " + context.self() + " is closed, so it cannot tell if " + server
+                                + " must keep running: call awaitRemoved on another server");
             }
             if (deadline.isOver()) {
                 throw new MemberChangeException(Kind.TIMED_OUT, server + " must keep running. " + reason);
@@ -147,7 +171,7 @@ final class Following {
         try {
             if (context.division() != null) {
                 refresh();
-                obstacle = follows && context.isLeader() && problem().isPresent() ? step() : "";
+                obstacle = follows && context.isLeader() && difference().isPresent() ? step() : "";
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -157,9 +181,9 @@ final class Following {
     }
 
     private void refresh() throws InterruptedException {
-        application.refresh(files.last());
+        application.refresh(contacts());
         files.refresh(application.newest());
-        Optional<Problem> now = problem();
+        Optional<Problem> now = difference();
         if (!now.equals(logged)) {
             now.ifPresent(problem -> context.log().failure(LOG, "{}", problem));
             logged = now;
@@ -168,7 +192,7 @@ final class Following {
 
     /** Makes the next change. Returns the reasons why members cannot be changed, or an empty string. */
     private String step() throws InterruptedException {
-        GroupMembers wanted = application.request(files.last()).orElse(null);
+        GroupMembers wanted = application.request(contacts()).orElse(null);
         if (wanted == null) {
             return "No leader of the application's group confirms its members: start the servers that are down";
         }
@@ -235,7 +259,7 @@ final class Following {
             refresh();
             if (!application.last().isSame(wanted)) {
                 // This server may only be behind in the application's log, and each new step would end a round.
-                var unused = application.request(present);
+                var unused = application.request(contacts());
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

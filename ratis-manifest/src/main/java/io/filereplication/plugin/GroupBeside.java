@@ -4,11 +4,15 @@ import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
 import io.filereplication.StorageException;
 import io.filereplication.client.AdminClient;
+import io.filereplication.departure.MemberTrail;
+import io.filereplication.departure.Referrals;
+import io.filereplication.departure.Survey;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.GroupMembers;
+import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.setup.GroupRemoval;
 import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.RaftDirectories;
@@ -28,6 +32,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.conf.RaftProperties;
@@ -61,6 +66,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A server that first started without peers has joined a running application, whose files may be on former members only. So it begins no
  * bootstrap, and waits until the file group invites it. So does a new server if at least half of its initial voters have left.
+ * The wait also ends if all servers that the application's group ever had reply that they have no log of the files.
  *
  * <p>Thread-safe. One worker polls. Other threads only read or set single fields.
  */
@@ -93,11 +99,15 @@ final class GroupBeside {
 
     private final Scheduler time;
     private final GroupRemoval removal;
+    private final GroupTracker tracker;
+    /** The members that this server knew when it last had the application's group. */
+    private final List<RaftPeer> formerMembers;
+
     private volatile Optional<Problem> problem = Optional.empty();
     /** True while the elections of this node are paused. Only {@link #step} uses this field. */
     private volatile boolean isPaused;
 
-    private volatile boolean isAdding;
+    private final AtomicReference<Addition> addition = new AtomicReference<>(Addition.ALLOWED);
     private volatile boolean isEstablished;
     private volatile boolean isInvited;
     private volatile boolean isBootstrapAllowed;
@@ -105,6 +115,13 @@ final class GroupBeside {
     private volatile boolean isFirstStart;
     /** The initial voters of the application's group. Empty unless this is its first start. */
     private volatile List<RaftPeer> firstVoters = List.of();
+
+    /** Keeps the addition of the file group to the server apart from its removal. */
+    private enum Addition {
+        ALLOWED,
+        RUNNING,
+        STOPPED
+    }
 
     /** The reply of a voter of the application's group about the file group. */
     sealed interface Reply {
@@ -145,10 +162,14 @@ final class GroupBeside {
         this.node = context.node();
         this.local = context.server();
         this.admin = node.admin;
+        MemberTrail trail = context.own(openTrail(context, where));
+        this.formerMembers = trail.servers();
+        this.tracker = new GroupTracker(ofApplication, context, trail, where);
         this.time = context.newScheduler("beside", 1);
         this.removal = new GroupRemoval(ofApplication, id, local, node.properties, context.log());
         isFirstStart = !hasMembers(ofApplication);
         if (isFirstStart) {
+            trail.onNewLog();
             // Created in advance, because a leader may store its members here before this class sees the initial ones.
             Path marker = joinedMarkers().get(0);
             try {
@@ -157,6 +178,15 @@ final class GroupBeside {
             } catch (IOException e) {
                 throw GroupRaft.unusable(marker, e);
             }
+        }
+    }
+
+    private static MemberTrail openTrail(GroupContext context, UnaryOperator<RaftPeer> where) throws StorageException {
+        var directories = new FileGroupDirectories(context.settings().group(), context.node().properties);
+        try {
+            return new MemberTrail(directories, where, context.log());
+        } catch (IOException e) {
+            throw GroupRaft.unusable(directories.membersFile(), e);
         }
     }
 
@@ -181,7 +211,9 @@ final class GroupBeside {
         RaftConfiguration configuration = own.getRaftConf();
         firstVoters = (configuration.getLogEntryIndex() < 0 ? configuration.getCurrentPeers() : InitialPeers.of(own))
                 .stream().filter(peer -> !RaftIds.isListener(peer)).toList();
-        if (!firstVoters.isEmpty() && !joinedMarkers().get(0).toFile().delete()) {
+        // A deleted group that returns may have left its files on other servers.
+        boolean isFounder = !firstVoters.isEmpty() && firstVoters.containsAll(formerMembers);
+        if (isFounder && !joinedMarkers().get(0).toFile().delete()) {
             context.log().warn(LOG, "cannot delete {}", joinedMarkers().get(0));
         }
         isFirstStart = false;
@@ -240,9 +272,13 @@ final class GroupBeside {
         return isEstablished;
     }
 
-    /** Returns true while the server creates and starts the file group. */
-    boolean isAdding() {
-        return isAdding;
+    GroupTracker tracker() {
+        return tracker;
+    }
+
+    /** Prevents any later addition of the file group. Returns false, and has no effect, while the server starts it. */
+    boolean tryStop() {
+        return addition.compareAndExchange(Addition.ALLOWED, Addition.STOPPED) != Addition.RUNNING;
     }
 
     /** Call this when a member of the file group wants to add this node. */
@@ -262,6 +298,7 @@ final class GroupBeside {
             // Without this problem, the missing group would be reported as removed until the first poll has ended.
             problem = Optional.of(Code.AWAITING_GROUP.problem("The files beside " + ofApplication + " are starting"));
         }
+        tracker.start();
         long startNanos = time.nanoTime();
         time.executeSoon(() -> poll(startNanos, ""));
     }
@@ -272,7 +309,14 @@ final class GroupBeside {
         }
         try {
             problem = step().map(Code.AWAITING_GROUP::problem);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return;
         } catch (IOException | RuntimeException e) {
+            if (addition.get() == Addition.STOPPED || Thread.currentThread().isInterrupted()) {
+                LOG.debug("{} was closed while it started", context.log(), e);
+                return;
+            }
             // The state machine cannot be initialized twice.
             problem = Optional.of(Code.RAFT_STOPPED.problem("The server cannot add the file group: " + Reasons.ofRoot(e)
                     + ". Remove the cause, and restart this node"));
@@ -291,7 +335,7 @@ final class GroupBeside {
     }
 
     /** Adds the group to the server if its members can be decided. Returns the reason to poll again. */
-    private Optional<String> step() throws IOException {
+    private Optional<String> step() throws IOException, InterruptedException {
         RaftServer server = local.started();
         if (server == null || server.getLifeCycleState() != LifeCycle.State.RUNNING) {
             return Optional.of("The Raft server does not run");
@@ -300,10 +344,11 @@ final class GroupBeside {
         RaftServer.Division own = local.division(ofApplication);
         // One thread of Ratis starts all groups, and the application's start may read the status of the files.
         boolean hasStarted = own != null && own.getInfo().getCurrentRole() != null;
+        boolean isNeeded = hasStarted || tracker.duty() instanceof GroupTracker.Duty.Needed;
         if (local.hasStandIn(id) || (context.division() == null && wasServed.getAsBoolean())) {
             return Optional.of("The server is removing the file group");
-        } else if (context.division() == null && hasStarted && hasMembers(id)) {
-            // The application's group was added again. The files may need this server even if that group does not.
+        } else if (context.division() == null && isNeeded && hasMembers(id)) {
+            // The log was set aside. The files may need this server even if the application's group does not.
             add(server, List.of());
         } else if (context.division() == null) {
             Decision decision = decide(server.getId());
@@ -335,14 +380,18 @@ final class GroupBeside {
         return Optional.empty();
     }
 
-    private Decision decide(RaftPeerId self) throws IOException {
+    private Decision decide(RaftPeerId self) throws IOException, InterruptedException {
         RaftServer.Division own = local.division(ofApplication);
         if (own == null) {
-            return new Decision.Wait("until the server has that group: give its id to addGroupBeside");
+            return joinIfListed(
+                    self,
+                    tracker.duty() instanceof GroupTracker.Duty.Beside
+                            ? "until the server has that group: give its id to addGroupBeside"
+                            : "on other servers, because that group has left this one");
         }
         RaftConfiguration configuration = own.getRaftConf();
         if (!isCurrent(own, configuration)) {
-            return new Decision.Wait("until that group has a leader, and this node is its member");
+            return joinIfListed(self, "until that group has a leader, and this node is its member");
         }
         AddressBook addresses = AddressBook.in(node.parameters);
         List<RaftPeer> members = new ArrayList<>();
@@ -365,9 +414,7 @@ final class GroupBeside {
                 replies.put(member.getId(), request(member));
             }
         }
-        if (RaftDirectories.of(node.properties, id).stream()
-                .anyMatch(directory ->
-                        Files.exists(RaftDirectory.hidden(directory).resolve(ESTABLISHED)))) {
+        if (hasSeenEstablished()) {
             replies.put(self, new Reply.Established(List.of()));
         }
         Decision decision = decide(self, members, replies);
@@ -376,13 +423,68 @@ final class GroupBeside {
         }
         boolean begins = decision instanceof Decision.Start
                 && replies.values().stream().noneMatch(Reply.Bootstrapping.class::isInstance);
-        if (begins && !isBootstrapAllowed && joinedMarkers().stream().anyMatch(Files::exists)) {
-            return new Decision.Wait(
-                    "until they add this node, which first started without peers, or with peers that have left. No voter of that"
-                            + " group has them, so keep its former members running. Unless the files follow that group, call"
-                            + " changeMembers().add there. If there never were files, call allowBootstrap() on one voter");
+        if (!begins || isBootstrapAllowed) {
+            return decision;
         }
-        return decision;
+        Optional<String> obstacle = tracker.lastSurvey().flatMap(survey -> obstacleToBootstrap(own, survey));
+        if (obstacle.isEmpty()) {
+            obstacle = obstacleToBootstrap(own, tracker.survey());
+        }
+        if (obstacle.isPresent()) {
+            return joinIfListed(self, obstacle.get());
+        }
+        // If this node has left meanwhile, its successor may bootstrap too.
+        boolean isUnchanged =
+                own.getInfo().isAlive() && own.getRaftConf().getLogEntryIndex() == configuration.getLogEntryIndex();
+        return isUnchanged ? decision : new Decision.Wait("until that group has changed its members");
+    }
+
+    private boolean hasSeenEstablished() {
+        return RaftDirectories.of(node.properties, id).stream()
+                .anyMatch(directory ->
+                        Files.exists(RaftDirectory.hidden(directory).resolve(ESTABLISHED)));
+    }
+
+    /** No voter serves the files, but they may be on a former member, or set aside. */
+    private Optional<String> obstacleToBootstrap(RaftServer.Division own, Survey survey) {
+        List<RaftPeer> having =
+                survey.servers(reply -> reply.hasLog() || reply.groups().contains(id));
+        boolean neverHadFiles = having.isEmpty()
+                && survey.isComplete()
+                && !GroupTracker.founders(own).isEmpty();
+        boolean hasJoined = joinedMarkers().stream().anyMatch(Files::exists);
+        if (neverHadFiles || (having.isEmpty() && !hasJoined)) {
+            return Optional.empty();
+        }
+        return Optional.of("until they add this node"
+                + (hasJoined ? ", which first started without peers, or with peers that have left. " : ". ")
+                + (having.isEmpty() ? "No voter of that group has them" : "They are on " + Survey.names(having))
+                + ", so keep that group's former members running. Unless the files follow that group, call changeMembers().add there"
+                + (having.isEmpty() ? ". If there never were files, call allowBootstrap() on one voter" : ""));
+    }
+
+    /** A file group that began with this node may need its vote, whatever the application's group has done since. */
+    private Decision joinIfListed(RaftPeerId self, String reasonToWait) {
+        Map<RaftPeerId, Reply> replies = new LinkedHashMap<>();
+        if (hasSeenEstablished()) {
+            replies.put(self, new Reply.Established(List.of()));
+        }
+        tracker.lastSurvey().ifPresent(survey -> {
+            survey.silent().forEach((server, reason) -> replies.put(server.getId(), new Reply.Silent(reason)));
+            survey.servers(Referrals.Reply::hasLog)
+                    .forEach(server -> replies.put(server.getId(), new Reply.Established(List.of())));
+            for (RaftPeer server : survey.serving(id)) {
+                Reply reply = request(where.apply(server));
+                if (reply instanceof Reply.Established || !replies.containsKey(server.getId())) {
+                    replies.put(server.getId(), reply);
+                }
+            }
+        });
+        Decision decision = decide(self, List.of(), replies);
+        boolean isListed = decision instanceof Decision.Start
+                || (decision instanceof Decision.Follow follow
+                        && !follow.members().isEmpty());
+        return isListed ? decision : new Decision.Wait(reasonToWait);
     }
 
     /** Returns true if the server is a member, its log has reached the present leader's term, and no change of members is under way. */
@@ -495,22 +597,25 @@ final class GroupBeside {
     }
 
     private void add(RaftServer server, List<RaftPeer> members) throws IOException {
-        unhide(id, node.properties);
-        if (RaftDirectories.of(node.properties, id).stream().noneMatch(Files::exists)) {
-            // Ratis chooses none of several storage directories. On one disk, neither log can be missing alone.
-            File own = server.getDivision(ofApplication)
-                    .getRaftStorage()
-                    .getStorageDir()
-                    .getRoot();
-            Files.createDirectory(own.toPath().resolveSibling(id.getUuid().toString()));
+        if (!addition.compareAndSet(Addition.ALLOWED, Addition.RUNNING)) {
+            throw new IOException("The file group is being closed");
         }
-        GroupManagementRequest request = GroupManagementRequest.newAdd(
-                ClientId.randomId(), server.getId(), CallId.getAndIncrement(), RaftGroup.valueOf(id, members), false);
-        isAdding = true;
         try {
-            requireSuccess(server.groupManagement(request));
+            unhide(id, node.properties);
+            if (RaftDirectories.of(node.properties, id).stream().noneMatch(Files::exists)) {
+                // Ratis chooses none of several storage directories. On one disk, neither log can be missing alone.
+                List<Path> places = RaftDirectories.of(node.properties, ofApplication);
+                Path own = places.stream().filter(Files::exists).findFirst().orElse(places.get(0));
+                Files.createDirectory(own.resolveSibling(id.getUuid().toString()));
+            }
+            requireSuccess(server.groupManagement(GroupManagementRequest.newAdd(
+                    ClientId.randomId(),
+                    server.getId(),
+                    CallId.getAndIncrement(),
+                    RaftGroup.valueOf(id, members),
+                    false)));
         } finally {
-            isAdding = false;
+            addition.set(Addition.ALLOWED);
         }
     }
 

@@ -159,7 +159,13 @@ final class GroupParts implements AutoCloseable {
 
     private Following newFollowing(RaftGroupId ofApplication, boolean follows) {
         return new Following(
-                context, ofApplication, follows, raft.members::where, this::newRatisGroup, leadership::transferTo);
+                context,
+                ofApplication,
+                beside().orElseThrow().tracker(),
+                follows,
+                raft.members::where,
+                this::newRatisGroup,
+                leadership::transferTo);
     }
 
     private void watchApplicationGroup(RaftGroupId ofApplication) {

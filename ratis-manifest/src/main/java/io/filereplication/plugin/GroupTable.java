@@ -8,6 +8,7 @@ import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Participation;
 import io.filereplication.recovery.Survivor;
+import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.setup.GroupRemoval;
 import io.filereplication.setup.GroupStorage;
 import io.filereplication.setup.LocalServer;
@@ -56,7 +57,7 @@ final class GroupTable {
     final Scheduler scheduler;
 
     final LocalServer server;
-    private final SharedParts shared;
+    final SharedParts shared;
     private final GroupParts.Host host;
 
     /** The reserved ids with their storage roots. */
@@ -70,6 +71,9 @@ final class GroupTable {
      * before.
      */
     private final Map<RaftGroupId, Participation> outliving = new HashMap<>();
+
+    /** The closed file groups that should be served again. */
+    private final Set<RaftGroupId> recalled = new HashSet<>();
 
     private boolean closed;
 
@@ -100,7 +104,6 @@ final class GroupTable {
             withFilesBeside.add(settings.group());
         }
         try {
-            GroupRemoval.bringBack(id, shared.properties);
             add(settings.withGroup(id), null, settings.group());
             GroupBeside.hideIfEmpty(id, shared.properties);
         } catch (IOException e) {
@@ -108,7 +111,7 @@ final class GroupTable {
         }
     }
 
-    /** The application's groups that have or had a file group beside them. */
+    /** The application's groups that have a file group beside them. */
     synchronized Set<RaftGroupId> withFilesBeside() {
         return Set.copyOf(withFilesBeside);
     }
@@ -123,6 +126,7 @@ final class GroupTable {
         reserve(id, root);
         GroupParts opened;
         try {
+            bringBack(id);
             finishRecovery(settings);
             opened = GroupParts.open(host, settings, enrollment, beside, () -> {
                 var unused = closeLater(id);
@@ -152,6 +156,14 @@ final class GroupTable {
 
     private synchronized boolean isEmpty() {
         return open.isEmpty();
+    }
+
+    private void bringBack(RaftGroupId id) throws StorageException {
+        try {
+            new FileGroupDirectories(id, shared.properties).bringBack();
+        } catch (IOException e) {
+            throw GroupRaft.unusable(RaftDirectories.of(shared.properties, id).get(0), e);
+        }
     }
 
     private void finishRecovery(GroupSettings settings) throws StorageException {
@@ -184,6 +196,9 @@ final class GroupTable {
         Set<RaftGroupId> ofApplication = new HashSet<>(withFilesBeside());
         if (find(id) != null || ofApplication.contains(id)) {
             return false;
+        }
+        if (new FileGroupDirectories(id, shared.properties).isSetAside()) {
+            return true;
         }
         // The directories of earlier releases have no marker.
         ofApplication.addAll(storedIds());
@@ -347,6 +362,37 @@ final class GroupTable {
         RaftGroupId id = GroupBeside.idOf(ofApplication);
         removal(id).ifPresent(GroupRemoval::removeFromServer);
         remove(id);
+        synchronized (this) {
+            withFilesBeside.remove(ofApplication);
+        }
+    }
+
+    /** Call this before the server removes a group. See {@link GroupTracker#beforeRemoval}. */
+    void beforeRemoval(RaftGroupId ofApplication) {
+        beside(GroupBeside.idOf(ofApplication))
+                .ifPresent(beside -> beside.tracker().beforeRemoval());
+    }
+
+    /** Notes that a file group needs this server. Only {@link ApplicationGroups} acts on that. Never blocks. */
+    synchronized void onRecalled(RaftGroupId id) {
+        if (find(id) == null) {
+            recalled.add(id);
+        }
+    }
+
+    /** Returns the file groups that were recalled since the last call. */
+    synchronized List<RaftGroupId> takeRecalled() {
+        List<RaftGroupId> ids = List.copyOf(recalled);
+        recalled.clear();
+        return ids;
+    }
+
+    synchronized List<Path> storageRoots() {
+        return List.copyOf(reserved.values());
+    }
+
+    boolean followsMembers() {
+        return host.followsMembers();
     }
 
     /** Closes the group, if it exists, and waits until its storage is closed. */

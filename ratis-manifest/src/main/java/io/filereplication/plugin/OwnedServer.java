@@ -49,7 +49,7 @@ final class OwnedServer {
     final RaftServer server;
     private final String name;
     /** Null for a node, which has no application. */
-    private final @Nullable ApplicationGroups application;
+    final @Nullable ApplicationGroups application;
 
     private final AtomicBoolean isClosing = new AtomicBoolean();
     private final CompletableFuture<Void> closed = new CompletableFuture<>();

@@ -313,8 +313,8 @@ public final class ReplicatedGroup {
      * Waits until {@code server} may be switched off: it has left the application's group, and the leader of the files confirms that it has
      * left them too. Works on that server and on every other one. Changes nothing.
      *
-     * <p>Do not remove the application's group from that server earlier, because that stops its file group. If you did,
-     * add the group there again without peers.
+     * <p>You need this call only before you stop a process for ever. A running server keeps serving the files for as
+     * long as they need it, even if you remove the application's group there.
      *
      * @throws MemberChangeException of the kind {@code TIMED_OUT}, with the reason why the server must keep running
      * @throws IllegalStateException unless the files are beside a group of the application
@@ -330,7 +330,7 @@ public final class ReplicatedGroup {
      *
      * <p>Such a server never bootstraps by itself, because former members may have the files. Neither does a new server
      * if at least half of the voters in its {@code RaftGroup} have left. You need this call only if all voters are such
-     * servers.
+     * servers, and the former members cannot confirm that they have no files.
      *
      * @throws IllegalStateException unless the files are beside a group of the application
      */

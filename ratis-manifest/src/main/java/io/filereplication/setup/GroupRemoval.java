@@ -2,16 +2,12 @@ package io.filereplication.setup;
 
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
-import io.filereplication.disk.DurableFiles;
 import io.filereplication.log.NodeLog;
-import io.filereplication.manifest.RaftDirectory;
+import io.filereplication.workaround.CacheEvictionFix;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
-import java.nio.file.Path;
-import java.util.List;
 import java.util.Optional;
-import java.util.UUID;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
@@ -39,6 +35,7 @@ public final class GroupRemoval {
     private final RaftProperties properties;
     private final NodeLog log;
     private volatile Optional<Problem> problem = Optional.empty();
+    private volatile boolean keepsLogAlways;
     /** The thread in {@link #removeFromServer}. Ratis notifies on the caller's thread, and does not name the request. */
     private volatile @Nullable Thread ownRemover;
 
@@ -51,24 +48,9 @@ public final class GroupRemoval {
         this.log = log;
     }
 
-    /** Gives the directory of a removed file group its name back. Call this before the group is opened. */
-    public static void bringBack(RaftGroupId id, RaftProperties properties) throws IOException {
-        List<Path> directories = RaftDirectories.of(properties, id);
-        for (Path directory : directories) {
-            Path aside = RaftDirectory.removed(directory);
-            if (!Files.isDirectory(aside)) {
-                continue;
-            }
-            if (directories.stream().anyMatch(each -> Files.exists(each) || Files.exists(RaftDirectory.hidden(each)))) {
-                // An older release has created the group again, and may have voted since.
-                Path outdated = aside.resolveSibling(aside.getFileName() + "-" + UUID.randomUUID());
-                DurableFiles.LOCAL.move(aside, outdated);
-                LOG.warn("File group {} was created again after its removal. Its former directory is {}", id, outdated);
-            } else {
-                DurableFiles.LOCAL.move(aside, directory);
-                LOG.info("File group {} had been removed from this server, and is back in {}", id, directory);
-            }
-        }
+    /** Makes each removal by others an unwanted one, even after the application's group has left. */
+    public void keepLogAlways() {
+        keepsLogAlways = true;
     }
 
     /** Present after an unwanted removal. */
@@ -76,15 +58,17 @@ public final class GroupRemoval {
         return problem;
     }
 
-    /** Removes the file group because the application's group has left, and keeps its directory. Blocks. */
+    /** Removes the file group, which must not be starting, and keeps its directory. Blocks. */
     public void removeFromServer() {
         RaftServer server = local.get();
-        if (server == null) {
+        RaftServer.Division division = local.division(id);
+        if (server == null || division == null) {
             return;
         }
+        CacheEvictionFix.prepareClose(division);
         ownRemover = Thread.currentThread();
         try {
-            // This call closes a running group before it returns. It fails if the file group has not started yet.
+            // This call closes a running group before it returns.
             var unused = server.groupManagementAsync(GroupManagementRequest.newRemove(
                     ClientId.randomId(), server.getId(), CallId.getAndIncrement(), id, false, false));
         } finally {
@@ -94,9 +78,12 @@ public final class GroupRemoval {
 
     /** Returns true if the removal that Ratis is reporting takes the files away from an existing group. */
     public boolean isUnwanted() {
-        // A group that has a directory either runs, or returns at the next start.
-        return !Thread.currentThread().equals(ownRemover)
-                && directories(ofApplication).stream().anyMatch(Files::exists);
+        return !Thread.currentThread().equals(ownRemover) && (keepsLogAlways || hasApplicationGroup());
+    }
+
+    /** A group that has a directory either runs, or returns at the next start. */
+    private boolean hasApplicationGroup() {
+        return RaftDirectories.of(properties, ofApplication).stream().anyMatch(Files::exists);
     }
 
     /**
@@ -110,21 +97,16 @@ public final class GroupRemoval {
                         + ofApplication
                         + " still exists. Its manifest is kept: restart this server. If your program removes the"
                         + " groups that it does not know, give it FileReplicationServer.asRaftServer()");
-        problem = Optional.of(removed);
-        log.error(LOG, "{}", removed);
-        for (Path directory : directories(id)) {
-            try {
-                if (Files.exists(directory)) {
-                    DurableFiles.LOCAL.move(directory, RaftDirectory.removed(directory));
-                }
-            } catch (IOException e) {
-                throw new UncheckedIOException(
-                        directory + " has the manifest of " + ofApplication + ", and must stay", e);
-            }
+        if (hasApplicationGroup()) {
+            log.error(LOG, "{}", removed);
         }
-    }
-
-    private List<Path> directories(RaftGroupId group) {
-        return RaftDirectories.of(properties, group);
+        try {
+            new FileGroupDirectories(id, properties).setAside();
+        } catch (IOException e) {
+            throw new UncheckedIOException(
+                    "The directory " + id.getUuid() + " has the manifest of " + ofApplication + ", and must stay", e);
+        } finally {
+            problem = Optional.of(removed);
+        }
     }
 }

@@ -15,12 +15,15 @@ public final class CacheEvictionFix {
         try (server) {
             if (server.getLifeCycleState() == LifeCycle.State.RUNNING) {
                 for (RaftGroupId group : server.getGroupIds()) {
-                    RaftServer.Division division = server.getDivision(group);
-                    PrivateAccess.CACHE_EVICTION.use(
-                            division,
-                            ratis -> ((AwaitToRun) ratis.call(division.getRaftLog(), "cacheEviction")).close());
+                    prepareClose(server.getDivision(group));
                 }
             }
         }
+    }
+
+    /** Ends the eviction thread of a started group. Blocks. */
+    public static void prepareClose(RaftServer.Division division) {
+        PrivateAccess.CACHE_EVICTION.use(
+                division, ratis -> ((AwaitToRun) ratis.call(division.getRaftLog(), "cacheEviction")).close());
     }
 }

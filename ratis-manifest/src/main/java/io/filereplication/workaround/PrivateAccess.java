@@ -58,6 +58,13 @@ public final class PrivateAccess {
             field("ServerState", "configurationManager", Object.class),
             field("ConfigurationManager", "initialConf", RaftConfiguration.class));
 
+    static final PrivateAccess CONFIGURATION_HISTORY = new PrivateAccess(
+            "the files may not find a group that moves several times within a second",
+            "call awaitRemoved after each move",
+            field("RaftServerImpl", "state", Object.class),
+            field("ServerState", "configurationManager", Object.class),
+            field("ConfigurationManager", "configurations", Map.class));
+
     static final PrivateAccess PENDING_TRANSFER = new PrivateAccess(
             "a leader may reject all writes after a transfer of the leadership has failed",
             "restart the leader then",
@@ -138,6 +145,7 @@ public final class PrivateAccess {
             LISTENER_STAGING,
             LISTENER_ROLE,
             INITIAL_PEERS,
+            CONFIGURATION_HISTORY,
             PENDING_TRANSFER,
             SNAPSHOT_REPLY,
             PURGE_GAP,

@@ -203,7 +203,6 @@ class GroupRemovalTest {
         assertHasFiles(server, "new");
     }
 
-    /** The server starts with a stand-in for the file group, which locks the directory until it is closed. */
     @Test
     void theFilesReturnWithAGroupThatIsAddedRightAfterTheStart() throws Exception {
         FileReplicationServer server = start(member.builder(group));
@@ -261,7 +260,7 @@ class GroupRemovalTest {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Tag("slow")
-    void theFilesReturnToAServerThatHadLeftWithoutWaiting(boolean restarts) throws Exception {
+    void theFilesReturnToAServerThatHadLeftWithoutWaiting(boolean startsWithGroup) throws Exception {
         List<EmbeddedMember> members =
                 List.of(member, EmbeddedMember.of("n2", directory), EmbeddedMember.of("n3", directory));
         List<RaftPeer> peers = members.stream().map(EmbeddedMember::peer).toList();
@@ -276,18 +275,16 @@ class GroupRemovalTest {
         FileReplicationServer staying = servers.get(1);
 
         removeAndDelete(leaving, id);
-        await().atMost(TIMEOUT)
-                .untilAsserted(() -> assertThat(leaving.server().getGroupIds()).isEmpty());
+        leaving.close();
         setMembers(peers.subList(1, 3));
         staying.group(id).awaitRemoved(member.peer().getId(), TIMEOUT);
         put(staying, "b");
 
-        if (restarts) {
-            leaving.close();
-        } else {
-            add(leaving, RaftGroup.valueOf(id));
+        FileReplicationServer returned =
+                start(startsWithGroup ? member.builder(RaftGroup.valueOf(id)) : member.builder());
+        if (!startsWithGroup) {
+            add(returned, RaftGroup.valueOf(id));
         }
-        FileReplicationServer returned = restarts ? start(member.builder(RaftGroup.valueOf(id))) : leaving;
         await().atMost(TIMEOUT).ignoreExceptions().untilAsserted(() -> assertReportsRemoval(returned));
         setMembers(peers);
 

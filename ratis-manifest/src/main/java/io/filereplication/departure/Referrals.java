@@ -1,0 +1,193 @@
+package io.filereplication.departure;
+
+import io.filereplication.client.AdminClient;
+import io.filereplication.setup.FileGroupDirectories;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.util.List;
+import java.util.UUID;
+import java.util.function.Consumer;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.client.api.GroupManagementApi;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcUtil;
+import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
+import org.apache.ratis.proto.RaftProtos.GroupInfoRequestProto;
+import org.apache.ratis.proto.RaftProtos.GroupListReplyProto;
+import org.apache.ratis.proto.RaftProtos.GroupListRequestProto;
+import org.apache.ratis.proto.RaftProtos.GroupManagementRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
+import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
+import org.apache.ratis.protocol.GroupInfoReply;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.Status;
+import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
+import org.apache.ratis.util.ProtoUtils;
+
+/**
+ * Both ends of two exchanges about a file group that may have left the receiver. A <i>referral</i> names the receiver's
+ * {@link KnownServers}, and a <i>recall</i> makes it serve the group again. Both use Ratis's administrative requests
+ * with an id that is derived from the file group's, so older releases and servers without the plugin reply without
+ * harm. docs/internals/protocol.md has the messages.
+ *
+ * @param onRecalled gets the id of a file group of which this server has a trace. Must not block
+ * @param beforeRemoval gets the id of a group that a client is about to remove from this server. May wait for the disk
+ */
+public record Referrals(
+        RaftProperties properties, Consumer<RaftGroupId> onRecalled, Consumer<RaftGroupId> beforeRemoval)
+        implements ServerInterceptor {
+
+    /**
+     * The reply of one server.
+     *
+     * @param groups the groups that the server serves
+     * @param hasTrace true if the server has stored something of the file group. Always false up to release 0.6.0
+     * @param hasLog true if it has committed entries of the file group, even if it does not serve them
+     */
+    public record Reply(List<RaftGroupId> groups, boolean hasTrace, boolean hasLog, List<RaftPeer> known) {}
+
+    /** Requests a referral. Blocks. */
+    public static Reply request(AdminClient admin, RaftGroupId ofFiles, RaftPeer server) throws IOException {
+        RaftGroupId referral = referralId(ofFiles);
+        try (RaftClient client = admin.connect(referral, List.of(server), null)) {
+            GroupManagementApi api = client.getGroupManagementApi(server.getId());
+            List<RaftGroupId> groups = api.list().getGroupIds();
+            if (!groups.contains(referral)) {
+                return new Reply(groups, false, false, List.of());
+            }
+            GroupInfoReply info = api.info(referral);
+            return new Reply(
+                    groups,
+                    true,
+                    info.isRaftStorageHealthy(),
+                    List.copyOf(info.getGroup().getPeers()));
+        } catch (StatusRuntimeException e) {
+            throw GrpcUtil.unwrapException(e);
+        }
+    }
+
+    /** Tells {@code server} that the file group needs it again. Blocks. */
+    public static void recall(AdminClient admin, RaftGroupId ofFiles, RaftPeer server) throws IOException {
+        try (RaftClient client = admin.connect(recallId(ofFiles), List.of(server), null)) {
+            client.getGroupManagementApi(server.getId()).list();
+        } catch (StatusRuntimeException e) {
+            throw GrpcUtil.unwrapException(e);
+        }
+    }
+
+    /** This function is its own inverse, and so is {@link #recallId}. */
+    private static RaftGroupId referralId(RaftGroupId group) {
+        UUID id = group.getUuid();
+        return RaftGroupId.valueOf(new UUID(~id.getMostSignificantBits(), id.getLeastSignificantBits()));
+    }
+
+    private static RaftGroupId recallId(RaftGroupId group) {
+        UUID id = group.getUuid();
+        return RaftGroupId.valueOf(new UUID(id.getMostSignificantBits(), ~id.getLeastSignificantBits()));
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        if (!AdminProtocolServiceGrpc.SERVICE_NAME.equals(
+                call.getMethodDescriptor().getServiceName())) {
+            return handler.startCall(call, headers);
+        }
+        ServerCall<Q, R> replies = new SimpleForwardingServerCall<>(call) {
+            @Override
+            @SuppressWarnings("unchecked") // The reply keeps its type.
+            public void sendMessage(R reply) {
+                super.sendMessage(reply instanceof GroupListReplyProto list ? (R) withReferralId(list) : reply);
+            }
+        };
+        return new Requests<>(call, handler.startCall(replies, headers));
+    }
+
+    private GroupListReplyProto withReferralId(GroupListReplyProto list) {
+        RaftGroupIdProto requested = list.getRpcReply().getRaftGroupId();
+        return hasTrace(referralId(ProtoUtils.toRaftGroupId(requested)))
+                ? list.toBuilder().addGroupId(requested).build()
+                : list;
+    }
+
+    /** The id of a file group is a name-based UUID, so almost no other request reaches the disk. */
+    private boolean hasTrace(RaftGroupId ofFiles) {
+        FileGroupDirectories directories = new FileGroupDirectories(ofFiles, properties);
+        return FileGroupDirectories.mayBeBeside(ofFiles)
+                && (Files.exists(directories.membersFile()) || directories.hasLog());
+    }
+
+    private GroupInfoReplyProto referral(RaftRpcRequestProto request) throws IOException {
+        FileGroupDirectories directories = new FileGroupDirectories(referralId(groupOf(request)), properties);
+        List<RaftPeer> known =
+                KnownServers.read(directories).orElse(KnownServers.NONE).servers();
+        GroupInfoReplyProto.Builder reply =
+                GroupInfoReplyProto.newBuilder().setIsRaftStorageHealthy(directories.hasLog());
+        reply.getGroupBuilder().setGroupId(request.getRaftGroupId()).addAllPeers(ProtoUtils.toRaftPeerProtos(known));
+        reply.getRpcReplyBuilder()
+                .setRequestorId(request.getRequestorId())
+                .setReplyId(request.getReplyId())
+                .setRaftGroupId(request.getRaftGroupId())
+                .setCallId(request.getCallId())
+                .setSuccess(true);
+        return reply.build();
+    }
+
+    private static RaftGroupId groupOf(RaftRpcRequestProto request) {
+        return ProtoUtils.toRaftGroupId(request.getRaftGroupId());
+    }
+
+    /** The events of one call. gRPC calls the methods one after another. */
+    private final class Requests<Q, R> extends SimpleForwardingServerCallListener<Q> {
+        private final ServerCall<Q, R> call;
+        private boolean hasReplied;
+
+        Requests(ServerCall<Q, R> call, ServerCall.Listener<Q> ratis) {
+            super(ratis);
+            this.call = call;
+        }
+
+        @Override
+        public void onMessage(Q request) {
+            if (request instanceof GroupInfoRequestProto info && hasTrace(referralId(groupOf(info.getRpcRequest())))) {
+                sendReferral(info.getRpcRequest());
+                return;
+            }
+            if (request instanceof GroupListRequestProto list && hasTrace(recallId(groupOf(list.getRpcRequest())))) {
+                onRecalled.accept(recallId(groupOf(list.getRpcRequest())));
+            } else if (request instanceof GroupManagementRequestProto change && change.hasGroupRemove()) {
+                beforeRemoval.accept(
+                        ProtoUtils.toRaftGroupId(change.getGroupRemove().getGroupId()));
+            }
+            super.onMessage(request);
+        }
+
+        @SuppressWarnings("unchecked") // This is the type of the reply to a request for a group's info.
+        private void sendReferral(RaftRpcRequestProto request) {
+            hasReplied = true;
+            try {
+                R reply = (R) referral(request);
+                call.sendHeaders(new Metadata());
+                call.sendMessage(reply);
+                call.close(Status.OK, new Metadata());
+            } catch (IOException e) {
+                call.close(Status.INTERNAL.withDescription("it cannot read its last known members"), new Metadata());
+            }
+        }
+
+        @Override
+        public void onHalfClose() {
+            if (!hasReplied) {
+                super.onHalfClose();
+            }
+        }
+    }
+}

@@ -1,0 +1,340 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIOException;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Attributes;
+import io.filereplication.FileEntry;
+import io.filereplication.FileEvents;
+import io.filereplication.FilePath;
+import io.filereplication.disk.Trees;
+import io.filereplication.plugin.MemberChangeException.Kind;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.SetConfigurationRequest;
+import org.apache.ratis.server.RaftServer;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The files of a group that has left a server. {@code GroupCampaignIT} searches for further cases. */
+@Timeout(600)
+class DepartureTest {
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+    @TempDir
+    Path directory;
+
+    private final List<Host> hosts = new ArrayList<>();
+    private final RaftGroupId id = RaftGroupId.randomId();
+
+    @AfterEach
+    void close() {
+        hosts.forEach(host -> host.server.close());
+    }
+
+    @Test
+    void deletingTheFilesOfOneGroupSparesTheSecretAndTheOtherGroups() throws Exception {
+        Host host = new Host();
+        RaftGroupId other = RaftGroupId.randomId();
+        host.builder.setGroup(RaftGroup.valueOf(id, host.member.peer()));
+        host.start().add(other, host);
+        host.put(id, "deleted");
+        host.put(other, "kept");
+        host.assertDeletionIsRejected(Kind.INVALID, "still has " + id);
+
+        host.remove(id);
+        host.server.deleteFiles(id, TIMEOUT);
+        host.server.deleteFiles(id, Duration.ZERO);
+
+        assertThat(host.member.data().toFile().list()).containsExactlyInAnyOrder("secret", "groups");
+        host.awaitFile(other, "kept");
+        host.remove(other);
+        host.server.deleteFiles(other, TIMEOUT);
+        assertThat(host.member.raft()).isEmptyDirectory();
+        assertThat(host.member.data().resolve("groups")).isEmptyDirectory();
+
+        host.add(id, host);
+        host.put(id, "new");
+        assertThat(host.server.files(id).get(FilePath.of("deleted"))).isNull();
+        host.server.close();
+        assertThatIllegalStateException().isThrownBy(() -> host.server.deleteFiles(other, TIMEOUT));
+    }
+
+    @Test
+    void aStorageRootThatContainsTheSecretIsNotDeleted() throws Exception {
+        Host host = new Host();
+        Path root = Files.createDirectory(directory.resolve("root"));
+        Path secret = Files.copy(
+                host.member.data().resolve("secret"), root.resolve("key"), StandardCopyOption.COPY_ATTRIBUTES);
+        ClusterSecrets secrets = ClusterSecrets.fromFile(secret);
+        // Like a function that needs the state machine, this one fails for a removed group.
+        List<Path> roots = new CopyOnWriteArrayList<>(List.of(root));
+        host.builder
+                .configurePlugin(plugin -> plugin.setSecrets(secrets))
+                .configureGroups(settings -> GroupSettings.of(id, roots.remove(0)));
+        host.start().add(id, host);
+        host.put(id, "a");
+        host.remove(id);
+
+        assertThatIOException()
+                .isThrownBy(() -> host.server.deleteFiles(id, TIMEOUT))
+                .withMessageContainingAll(secret.toString(), "Nothing was deleted");
+
+        assertThat(root.resolve("a")).hasContent("a");
+        assertThat(host.log(".removed")).isDirectory();
+    }
+
+    @Test
+    void ratisNeverOpensALogThatAnEarlierReleaseHasLeft() throws Exception {
+        Host host = new Host().start();
+        host.add(id, host);
+        host.put(id, "a");
+        host.stopAndLeaveLogLikeRelease6();
+
+        host.server = host.builder.build();
+
+        assertThat(host.server.server().getGroupIds()).isEmpty();
+        assertThat(host.log("")).doesNotExist();
+        assertThat(host.log(".removed")).isDirectory();
+        host.server.start();
+        host.add(id, host);
+        host.awaitFile(id, "a");
+    }
+
+    @Test
+    @Tag("slow")
+    void aServerKeepsServingAcrossARestartWhileAMemberIsSilent() throws Exception {
+        List<String> events = new CopyOnWriteArrayList<>();
+        Host leaving = new Host();
+        leaving.builder.configureGroups(settings -> settings.withEvents(new FileEvents() {
+            @Override
+            public void onPublished(FileEntry entry) {
+                events.add(entry.path().value());
+            }
+        }));
+        Host silent = new Host().start();
+        leaving.start().add(id, leaving, silent);
+        silent.add(id, leaving, silent);
+        leaving.put(id, "before");
+        await().atMost(TIMEOUT).until(() -> events.contains("before"));
+        silent.server.close();
+
+        leaving.remove(id);
+        leaving.server.close();
+        leaving.start().awaitProblem("n2 may still have that group, and does not reply");
+
+        assertThat(leaving.server.asRaftServer().getGroupIds()).isEmpty();
+        leaving.assertDeletionIsRejected(Kind.TIMED_OUT, "n2 may still have that group");
+        silent.start().put(id, "after");
+        leaving.awaitFile(id, "after");
+        leaving.assertDeletionIsRejected(Kind.TIMED_OUT, "still on n2");
+        silent.remove(id);
+        leaving.awaitSetAside();
+        silent.awaitSetAside();
+        assertThat(events).containsExactly("before");
+    }
+
+    @Test
+    @Tag("slow")
+    void theFilesFindAGroupThatWasMovedTwiceAndDeletedWhileTheirServerWasDown() throws Exception {
+        Host first = new Host();
+        first.builder.followMembers(false);
+        Host second = new Host().start();
+        Host third = new Host().start();
+        first.start().add(id, first);
+        first.put(id, "a");
+        move(first, second);
+        first.server.close();
+        move(second, third);
+        third.remove(id);
+        first.builder.followMembers(true);
+        first.start();
+        hosts.forEach(Host::awaitSetAside);
+
+        third.add(id, third);
+
+        third.awaitFile(id, "a");
+        first.server.deleteFiles(id, TIMEOUT);
+        second.server.deleteFiles(id, TIMEOUT);
+        third.put(id, "b");
+    }
+
+    @Test
+    @Tag("slow")
+    void filesThatLostTheirQuorumInAnEarlierReleaseRecover() throws Exception {
+        Host from = new Host();
+        Host to = new Host();
+        for (Host host : hosts) {
+            host.builder.followMembers(false);
+            host.start().add(id, from, to);
+        }
+        from.put(id, "a");
+        setVoters(List.of(from, to), to);
+        to.server.close();
+        from.stopAndLeaveLogLikeRelease6();
+        Files.delete(to.log(".members"));
+        hosts.forEach(host -> host.builder.followMembers(true));
+
+        from.start().assertDeletionIsRejected(Kind.TIMED_OUT, "n2 may still have that group");
+        to.start().awaitFile(id, "a");
+
+        to.server.group(id).awaitRemoved(from.member.peer().getId(), TIMEOUT);
+        from.awaitSetAside();
+        to.put(id, "b");
+    }
+
+    @Test
+    @Tag("slow")
+    void aDeletedGroupThatIsAddedOnAnotherServerDestroysNoOldFile() throws Exception {
+        Host old = new Host().start();
+        Host other = new Host().start();
+        old.add(id, old);
+        old.put(id, "old");
+        old.remove(id);
+        old.awaitSetAside();
+
+        other.add(id, other);
+        other.put(id, "new");
+        old.add(id);
+        setVoters(List.of(other), other, old);
+        other.awaitProblem("has a group of its own");
+        old.awaitProblem("has a group of its own");
+
+        other.awaitFile(id, "new");
+        old.remove(id);
+        other.remove(id);
+        hosts.forEach(Host::awaitSetAside);
+        old.add(id, old);
+        old.awaitFile(id, "old");
+        assertThat(old.member.data().resolve("groups/" + id.getUuid() + "/files/old"))
+                .hasContent("old");
+    }
+
+    private void move(Host from, Host to) throws IOException {
+        to.add(id);
+        setVoters(List.of(from, to), from, to);
+        setVoters(List.of(from, to), to);
+        from.remove(id);
+    }
+
+    private void setVoters(List<Host> possibleLeaders, Host... voters) {
+        await().atMost(TIMEOUT).until(() -> possibleLeaders.stream().anyMatch(host -> host.setsVoters(voters)));
+    }
+
+    private static List<RaftPeer> peers(Host... members) {
+        return Stream.of(members).map(host -> host.member.peer()).toList();
+    }
+
+    private final class Host {
+        final EmbeddedMember member;
+        final FileReplicationServer.Builder builder;
+        FileReplicationServer server;
+
+        Host() throws IOException {
+            member = EmbeddedMember.of("n" + (hosts.size() + 1), directory);
+            builder = member.builder();
+            hosts.add(this);
+        }
+
+        Host start() throws IOException {
+            server = builder.build();
+            server.start();
+            return this;
+        }
+
+        /** Release 0.6.0 stored no members, and left the log of a deleted group under its own name. */
+        void stopAndLeaveLogLikeRelease6() throws IOException {
+            server.close();
+            Trees.delete(member.raft().resolve(id.getUuid().toString()));
+            Files.delete(log(".members"));
+        }
+
+        Path log(String suffix) {
+            return member.raft().resolve(GroupBeside.idOf(id).getUuid() + suffix);
+        }
+
+        void add(RaftGroupId group, Host... voters) throws IOException {
+            manage(GroupManagementRequest.newAdd(
+                    ClientId.randomId(), member.peer().getId(), 1, RaftGroup.valueOf(group, peers(voters)), true));
+        }
+
+        void remove(RaftGroupId group) throws IOException {
+            manage(GroupManagementRequest.newRemove(
+                    ClientId.randomId(), member.peer().getId(), 1, group, true, false));
+        }
+
+        private void manage(GroupManagementRequest request) throws IOException {
+            assertThat(server.asRaftServer().groupManagement(request).isSuccess())
+                    .isTrue();
+        }
+
+        boolean setsVoters(Host... voters) {
+            RaftServer raft = server.asRaftServer();
+            try {
+                return raft.getDivision(id).getInfo().isAlive()
+                        && raft.setConfiguration(new SetConfigurationRequest(
+                                        ClientId.randomId(), raft.getId(), id, 1, peers(voters)))
+                                .isSuccess();
+            } catch (IOException notReady) {
+                return false;
+            }
+        }
+
+        void put(RaftGroupId group, String path) throws Exception {
+            Path source = Files.writeString(directory.resolve("source"), path);
+            await().atMost(TIMEOUT).until(() -> server.group(group).fullyCaughtUp());
+            server.files(group).put(FilePath.of(path), source, Attributes.NONE);
+            awaitFile(group, path);
+        }
+
+        void awaitFile(RaftGroupId group, String path) {
+            await().atMost(TIMEOUT).until(() -> server.files(group).get(FilePath.of(path)) != null);
+            assertThat(server.files(group).awaitLocal(FilePath.of(path), TIMEOUT))
+                    .succeedsWithin(TIMEOUT);
+        }
+
+        void awaitProblem(String part) {
+            await().atMost(TIMEOUT)
+                    .ignoreException(IllegalArgumentException.class)
+                    .untilAsserted(
+                            () -> assertThat(server.group(id).members().here().problems())
+                                    .anyMatch(problem -> problem.contains(part)));
+        }
+
+        void awaitSetAside() {
+            await().atMost(TIMEOUT).untilAsserted(() -> {
+                assertThat(log(".members")).content().doesNotContain("SERVING");
+                assertThatIllegalArgumentException().isThrownBy(() -> server.group(id));
+                assertThat(log("")).doesNotExist();
+            });
+        }
+
+        void assertDeletionIsRejected(Kind kind, String reason) {
+            assertThatThrownBy(() -> server.deleteFiles(id, Duration.ZERO))
+                    .hasMessageContaining(reason)
+                    .isInstanceOfSatisfying(
+                            MemberChangeException.class,
+                            e -> assertThat(e.kind()).isEqualTo(kind));
+        }
+    }
+}
