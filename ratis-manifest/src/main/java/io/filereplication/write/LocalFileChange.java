@@ -1,6 +1,7 @@
 package io.filereplication.write;
 
 import io.filereplication.Attributes;
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
 import io.filereplication.FileEntry;
@@ -195,7 +196,16 @@ final class LocalFileChange extends ChangeDraft {
     public FileChange restore(DeletedFile file) throws StorageException, InterruptedException {
         FileEntry entry = file.entry();
         requireNew(entry.path());
-        addRestored(node.files().keepDeleted(file), entry);
+        try {
+            addRestored(node.files().keepDeleted(file), entry);
+        } catch (StorageException e) {
+            // The advice of the store does not help on a closed node.
+            throw node.writer()
+                    .refusal()
+                    .filter(why -> why.reason() == ChangeRefusedException.Reason.CLOSED)
+                    .map(why -> new StorageException("Cannot restore " + entry.path() + ". " + why.getMessage(), e))
+                    .orElse(e);
+        }
         return expect(entry.path(), null);
     }
 
