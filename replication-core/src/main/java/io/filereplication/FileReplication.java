@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  *   <li><b>The call ends.</b> A call with a timeout keeps trying for that long, and no longer. A future without one
  *       completes when the node closes, at the latest.
  *   <li><b>A call that can never succeed fails at once,</b> and names the cause: this node is closed, is drained, has
- *       learned that it is no longer a member, or has removed the group.
+ *       learned that it is no longer a member and does not join again, or has removed the group.
  *   <li><b>A write that was never sent says that it had no effect,</b> with {@link ChangeRefusedException} or {@link
  *       TooFewCopiesException}. It fails with {@link OutcomeUnknownException} only if the log may have the change. If
  *       the node closes before it knows more, {@link OutcomeUnknownException#later} fails, and says how to find out.
@@ -41,8 +41,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p><b>Threads:</b> thread-safe. A {@link ManifestListener} must not call a blocking method, because it would
  * deadlock: such a call throws {@link IllegalStateException}. A group runs 256 callbacks at once, and has a reserve of
- * 256 threads for the calls that your threads make meanwhile. The chains of callbacks have threads of their own. A
- * stage on another executor counts as your thread, except in {@code thenComposeAsync} of a future from this API.
+ * 256 threads for the calls that your threads make meanwhile. The chains of callbacks have threads of their own,
+ * down to four levels of callbacks that start other blocking callbacks.
+ * A stage on another executor counts as your thread, except in {@code thenComposeAsync} of a future from this API.
  * Further callbacks wait in the heap, including those of {@link FollowedViews#onNewView}, so a callback must not wait
  * for an unrelated one. After 30 s without a free thread, the node reports {@link Problem.Code#CALLBACKS_STALLED}.
  * Replication, views and timeouts continue. Meanwhile {@code get} and {@code join} of a returned future still end in

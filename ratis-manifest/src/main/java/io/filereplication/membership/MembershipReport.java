@@ -33,7 +33,8 @@ public record MembershipReport(
         return participation.removedBy().map(member -> {
             String removed =
                     "This node is not a member any more: it was removed from the group, as " + member + " confirms. ";
-            return joining != null && joining.problem().isPresent()
+            return joining != null
+                            && (participation.mayRejoin() || joining.problem().isPresent())
                     ? Code.JOINING.problem(removed + "It joins again").with("members", member)
                     : Code.REMOVED.problem(removed + "Stop it, or let it join again (setJoining)");
         });

@@ -262,6 +262,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return now instanceof Bootstrapping || (now instanceof Lost lost && lost.wasBootstrapping());
     }
 
+    /** Returns true once the server has opened the log, even if it has closed or removed the group since. */
+    public boolean wasOpened() {
+        return state.log() != null;
+    }
+
     /** Returns true while neither a log entry nor a snapshot is on the disk. */
     public boolean hasEmptyLog() {
         LocalLog log = state.log();
@@ -276,12 +281,26 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     /** A member that reports that the group has removed this node. */
     public Optional<NodeId> removedBy() {
-        return Optional.ofNullable(managesMembers && state instanceof Open open ? open.removedBy() : null);
+        return Optional.ofNullable(managesMembers ? remover() : null);
+    }
+
+    /** Returns true until this process has caught up with the log. A node that is removed later stays removed. */
+    public boolean mayRejoin() {
+        return !host.isCurrent().getAsBoolean();
     }
 
     /** Returns true if a member reports the removal of this node. Unlike {@link #removedBy}, also in an application's own server. */
     public boolean isRemoved() {
-        return state instanceof Open open && open.removedBy() != null;
+        return remover() != null;
+    }
+
+    /** A leader shows that this node was added again, which the state notes only at the next check. */
+    private @Nullable NodeId remover() {
+        return state instanceof Open open
+                        && open.removedBy() != null
+                        && !open.log().hasLeader()
+                ? open.removedBy()
+                : null;
     }
 
     // Answers for other members.

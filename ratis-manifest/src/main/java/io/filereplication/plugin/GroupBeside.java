@@ -272,6 +272,19 @@ final class GroupBeside {
         return isEstablished;
     }
 
+    /** Returns true if this server is a member of the application's group, or waits to be added to it. */
+    boolean isWantedHere() {
+        RaftServer.Division own = local.division(ofApplication);
+        if (own == null || !own.getInfo().isAlive()) {
+            return false;
+        }
+        GroupMembers members = GroupMembers.of(own.getRaftConf());
+        // A joining server first has no members, and then replays those from before its addition.
+        return members.voters().isEmpty()
+                || members.find(own.getId()) != null
+                || own.getInfo().getLeaderId() != null;
+    }
+
     GroupTracker tracker() {
         return tracker;
     }

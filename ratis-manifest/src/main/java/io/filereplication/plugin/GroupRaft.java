@@ -203,10 +203,16 @@ final class GroupRaft {
     /** The reason why this node gets no more log entries until somebody adds or restarts it. */
     Optional<Problem> standstill() {
         return ratis.problem().map(RaftHealth.Problem::details).filter(problem -> switch (problem.code()) {
-            case REMOVED, FILE_GROUP_REMOVED -> true;
+            case FILE_GROUP_REMOVED -> true;
+            case REMOVED -> participation.wasOpened() && !isReturning(); // the plugin gets a group before the server
             case RAFT_STOPPED -> context.opened() != null && context.running() == null; // and not still starting
             default -> false;
         });
+    }
+
+    /** Returns true if the application brings its group back to this server, which has an old log of the files. */
+    private boolean isReturning() {
+        return beside != null && participation.mayRejoin() && context.running() != null && beside.isWantedHere();
     }
 
     private Joining newJoining(Enrollment own) {
@@ -264,7 +270,7 @@ final class GroupRaft {
         }
         if (hasLostLog()) {
             joining.stop();
-        } else if (participation.removedBy().isPresent() && !isCurrent()) {
+        } else if (participation.removedBy().isPresent() && participation.mayRejoin()) {
             joining.rejoin();
         }
     }

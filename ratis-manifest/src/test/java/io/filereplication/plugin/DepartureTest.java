@@ -230,6 +230,26 @@ class DepartureTest {
                 .hasContent("old");
     }
 
+    @Test
+    @Tag("slow")
+    void aCallWaitsWhileAGroupReturnsToAFormerServer() throws Exception {
+        Host former = new Host().start();
+        Host present = new Host().start();
+        former.add(id, former);
+        former.put(id, "a");
+        move(former, present);
+        former.awaitSetAside();
+        present.put(id, "missed");
+
+        former.add(id);
+        var arrival = former.server.files(id).awaitLocal(FilePath.of("missed"), Duration.ofDays(1));
+        former.awaitProblem("not a member any more");
+        assertThat(former.server.group(id).parts().raft.standstill()).isEmpty();
+        setVoters(List.of(present), present, former);
+
+        assertThat(arrival).succeedsWithin(TIMEOUT);
+    }
+
     private void move(Host from, Host to) throws IOException {
         to.add(id);
         setVoters(List.of(from, to), from, to);

@@ -157,6 +157,25 @@ class OwnServerTest {
                 .succeedsWithin(TIMEOUT);
     }
 
+    @Test
+    void callsWaitUntilTheServerHasTheGroupAndFailAfterItsRemoval() throws Exception {
+        RaftGroup added = RaftGroup.valueOf(RaftGroupId.randomId(), self);
+        RaftServer server = start(group, group, added);
+        ReplicatedGroup replicated = plugin.group(added.getGroupId());
+        var arrival = replicated.files().awaitLocal(FilePath.of("file"), Duration.ofDays(1));
+        var never = replicated.files().awaitLocal(FilePath.of("never"), Duration.ofDays(1));
+        assertThat(replicated.parts().raft.standstill()).isEmpty();
+
+        server.groupManagement(GroupManagementRequest.newAdd(
+                ClientId.randomId(), self.getId(), CallId.getAndIncrement(), added, false));
+        put(added, "file");
+        assertThat(arrival).succeedsWithin(TIMEOUT);
+
+        server.groupManagement(GroupManagementRequest.newRemove(
+                ClientId.randomId(), self.getId(), CallId.getAndIncrement(), added.getGroupId(), false, false));
+        await().atMost(TIMEOUT).until(never::isCompletedExceptionally);
+    }
+
     /** Other members may poll at this moment. A report of an empty log could cause a split brain. */
     @Test
     @Tag("slow")

@@ -1,0 +1,103 @@
+package io.filereplication.plugin;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.Attributes;
+import io.filereplication.FilePath;
+import io.filereplication.Problem;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The calls of a node that was removed, and starts again with its old log. */
+@Tag("slow")
+class ReturningNodeTest {
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+    private static final FilePath MISSED = FilePath.of("missed");
+
+    @TempDir
+    Path directory;
+
+    private final RaftGroupId id = RaftGroupId.randomId();
+    private final List<FileReplicationNode> started = new ArrayList<>();
+    private EmbeddedMember first;
+    private EmbeddedMember second;
+    private FileReplicationNode staying;
+
+    @BeforeEach
+    void removeTheSecondNode() throws Exception {
+        first = EmbeddedMember.of("n1", directory);
+        second = EmbeddedMember.of("n2", directory);
+        staying = start(first, false);
+        try (FileReplicationNode leaving = start(second, false)) {
+            await().atMost(TIMEOUT)
+                    .until(() ->
+                            staying.group().fullyCaughtUp() && leaving.group().fullyCaughtUp());
+            staying.group().changeMembers().remove(second.peer().getId(), TIMEOUT);
+        }
+        staying.files().put(MISSED, Files.writeString(directory.resolve("source"), "content"), Attributes.NONE);
+    }
+
+    @AfterEach
+    void close() {
+        started.forEach(FileReplicationNode::close);
+    }
+
+    @Test
+    void aCallWaitsWhileTheNodeJoinsAgain() throws Exception {
+        FileReplicationNode returning = start(second, true);
+        var arrival = returning.files().awaitLocal(MISSED, TIMEOUT);
+
+        // The node checks this only once a second, so it would miss most short faults.
+        await().atMost(TIMEOUT).pollInterval(Duration.ofMillis(1)).until(() -> {
+            assertThat(standstill(returning)).isEmpty();
+            return arrival.isDone();
+        });
+
+        assertThat(arrival).isCompleted();
+    }
+
+    @Test
+    void callsFailUntilTheNodeIsAddedAndNoLonger() throws Exception {
+        FileReplicationNode returning = start(second, false);
+        assertThat(returning.files().awaitLocal(MISSED, Duration.ofDays(1)))
+                .failsWithin(TIMEOUT)
+                .withThrowableThat()
+                .withMessageContaining("not a member");
+
+        staying.group().changeMembers().add(second.peer(), TIMEOUT);
+
+        assertThat(returning.files().delete(MISSED)).isTrue();
+    }
+
+    private static Optional<Problem> standstill(FileReplicationNode node) {
+        return node.group().parts().raft.standstill();
+    }
+
+    private FileReplicationNode start(EmbeddedMember member, boolean joins) throws IOException {
+        FileReplicationNode node = FileReplicationNode.newBuilder()
+                .setPeer(member.peer())
+                .setGroup(RaftGroup.valueOf(id, first.peer(), second.peer()))
+                .setJoining(joins)
+                .setStorageRoot(member.data().resolve("files"))
+                .setRaftDirectory(member.raft())
+                .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")))
+                .build();
+        started.add(node);
+        node.start();
+        return node;
+    }
+}
