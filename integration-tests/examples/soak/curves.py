@@ -14,6 +14,7 @@ from pathlib import Path
 from statistics import median
 
 CYCLES = 3
+FREEZE_SECONDS = 30
 NODES = ["n1", "n2", "n3", "n4"]
 # The title, the columns and the tolerance of each panel.
 PANELS = [
@@ -57,15 +58,20 @@ def round_up(value):
     return next(step * unit for step in (1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10) if step * unit >= value)
 
 
+def fault_between(earlier, later):
+    """A freeze of the measured node also blocks the sampling, so it may show only as a gap."""
+    return later["fault"] or ("freeze" if later["seconds"] - earlier["seconds"] >= FREEZE_SECONDS else "")
+
+
 def panel(rows, title, columns):
     lines = {columns[0]: BLUE, **{column: ORANGE for column in columns if column.endswith("n3")}}
     top = round_up(max(row[column] for row in rows for column in lines if math.isfinite(row[column])))
     scale = WIDTH / rows[-1]["seconds"]
     yield text(0, -9, title, 'font-weight="bold"')
-    for fault, group in itertools.groupby(rows, lambda row: row["fault"]):
+    for fault, group in itertools.groupby(zip(rows, rows[1:]), lambda pair: fault_between(*pair)):
         if fault:
-            xs = [row["seconds"] * scale for row in group]
-            yield (f'<rect x="{xs[0] - 1:.1f}" width="{xs[-1] - xs[0] + 2:.1f}" height="{HEIGHT}" '
+            xs = [row["seconds"] * scale for pair in group for row in pair]
+            yield (f'<rect x="{xs[0]:.1f}" width="{xs[-1] - xs[0]:.1f}" height="{HEIGHT}" '
                    f'fill="{ORANGE if fault == "fill" else GREY}" opacity=".17"/>')
     for share in (0, 0.5, 1):
         yield f'<path d="M0 {HEIGHT * (1 - share):.0f}h{WIDTH}" stroke="{GREY}" opacity=".35"/>'

@@ -222,7 +222,7 @@ class Soak:
 
     def freeze(self, node):
         node.process.send_signal(signal.SIGSTOP)
-        self.sleep(min(1.5 * self.hour_seconds, 30))
+        self.sleep(min(1.5 * self.hour_seconds, curves.FREEZE_SECONDS))
         node.process.send_signal(signal.SIGCONT)
 
     def fill(self, node):
