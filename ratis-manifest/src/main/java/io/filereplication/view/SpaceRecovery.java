@@ -187,7 +187,7 @@ final class SpaceRecovery {
     }
 
     private void giveUp(List<Stall> stalls) {
-        if (ViewLeases.tryGiveUp(stalls)) {
+        if (ViewLeases.tryGiveUp(stalls, puller::spaceFreed)) {
             futileRetries = 0;
             log.warn(
                     LOG,

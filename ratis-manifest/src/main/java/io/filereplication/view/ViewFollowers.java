@@ -360,7 +360,20 @@ public final class ViewFollowers implements ManifestListener {
             return hadView || leases.current() == null;
         }
 
-        void passNow() {
+        @Override
+        public void removeUnusedNow() {
+            passing.lock();
+            try {
+                if (leases.phase() == Phase.FOLLOWING) {
+                    removeUnused();
+                }
+            } finally {
+                passing.unlock();
+            }
+        }
+
+        @Override
+        public void passNow() {
             pass(nanoTime());
         }
 

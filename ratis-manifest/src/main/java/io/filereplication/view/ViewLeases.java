@@ -53,6 +53,12 @@ final class ViewLeases {
         /** A view is neither current nor leased any more. */
         void viewUnused();
 
+        /** Deletes the views that are neither current nor leased. Blocks. */
+        void removeUnusedNow();
+
+        /** Runs a pass without a rest before it. Blocks. */
+        void passNow();
+
         /** The current view gets leases again. Must not block. */
         void servingAgain();
     }
@@ -234,11 +240,16 @@ final class ViewLeases {
         listener.servingAgain();
     }
 
-    /** Gives up the last views of all these followers, or of none if one has got a lease or a new view meanwhile. */
-    static boolean tryGiveUp(List<Stall> stalls) {
+    /**
+     * Gives up the last views of all these followers, or of none if one has got a lease or a new view meanwhile. The
+     * next views get the freed space and their log index at once, because a later change may not fit. Blocks.
+     */
+    static boolean tryGiveUp(List<Stall> stalls, Runnable retryPulls) {
         boolean areGone = tryForgetViews(stalls);
         if (areGone) {
-            stalls.forEach(stall -> stall.leases().listener.viewUnused());
+            stalls.forEach(stall -> stall.leases().listener.removeUnusedNow());
+            retryPulls.run();
+            stalls.forEach(stall -> stall.leases().listener.passNow());
         }
         return areGone;
     }

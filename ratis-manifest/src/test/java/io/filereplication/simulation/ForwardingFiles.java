@@ -132,6 +132,11 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
+    public void spaceFreed() {
+        files.spaceFreed();
+    }
+
+    @Override
     public Reclaimable reclaimable() throws StorageException {
         return files.reclaimable();
     }

@@ -169,7 +169,7 @@ class ReadersSearchTest {
             tick();
             await(
                     "a view is given up only if the next one fits",
-                    15,
+                    2,
                     () -> readers.stream().noneMatch(reader -> reader.isGivenUp));
         }
     }

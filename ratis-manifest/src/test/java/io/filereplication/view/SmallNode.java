@@ -76,6 +76,9 @@ final class SmallNode implements AutoCloseable {
     /** The number of inodes for replicated files. */
     int maxFiles = Integer.MAX_VALUE;
 
+    /** Runs while the peer sends its next file. */
+    Runnable duringFetch = () -> {};
+
     private final Path directory;
     private final LocalDisk real;
 
@@ -217,6 +220,9 @@ final class SmallNode implements AutoCloseable {
             if (!hasLeader) {
                 return new FetchOutcome.Failed(new FetchException(FetchException.Kind.UNREACHABLE, "cut off"), 0);
             }
+            Runnable event = duringFetch;
+            duringFetch = () -> {};
+            event.run();
             ByteBuffer rest =
                     ByteBuffer.wrap(contents.get(item.entry().sha256())).position((int) item.offset());
             try {

@@ -2,12 +2,14 @@ package io.filereplication.view;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.FileEntry;
 import io.filereplication.FollowedViews;
 import io.filereplication.FollowedViews.Lease;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Trees;
 import java.nio.MappedByteBuffer;
 import java.nio.channels.FileChannel;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -18,6 +20,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each reason why the last view stays on a full disk, with its report. {@link ReadersSearchTest} combines them. */
 class SpaceRecoveryTest {
@@ -65,7 +69,7 @@ class SpaceRecoveryTest {
     }
 
     private void assertRecovers() throws Exception {
-        assertThat(secondsWithoutLease(20)).isBetween(1, 5);
+        assertThat(secondsWithoutLease(20)).isZero();
         try (Lease lease = views.acquire(Duration.ZERO)) {
             assertThat(lease.view().files()).isEqualTo(node.registered("db/"));
         }
@@ -81,6 +85,47 @@ class SpaceRecoveryTest {
             assertStalled("An open lease");
             assertThat(forgotten.directory().getParent()).isDirectoryNotContaining("glob:**/spare-*");
         }
+        assertRecovers();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 500, 5_000})
+    void readersGetTheViewThatFitsEvenIfIngestFillsTheDiskAgain(int fullMillis) throws Exception {
+        Path last;
+        try (Lease lease = views.acquire(Duration.ZERO)) {
+            last = lease.directory();
+        }
+        node.change(List.of(), Map.of("db/new", 10));
+        node.time.advance(Duration.ofMillis(fullMillis));
+        putAndRetain(Map.of("db/new2", 10));
+        List<FileEntry> fitting = node.registered("db/");
+        for (int i = 0; i < 200 && Files.exists(last); i++) {
+            node.time.advance(Duration.ofMillis(100));
+        }
+        node.change(List.of(), Map.of("db/newer", 20));
+        node.time.advance(Duration.ofSeconds(15));
+
+        try (Lease lease = views.acquire(Duration.ZERO)) {
+            assertThat(lease.view().files()).isEqualTo(fitting);
+        }
+    }
+
+    @Test
+    void theNextViewDoesNotWaitForAFileThatIsPutDuringItsPulls() throws Exception {
+        putAndRetain(Map.of("db/new", 20));
+        List<FileEntry> fitting = node.registered("db/");
+        node.duringFetch = () -> node.change(List.of(), Map.of("db/newer", 20));
+
+        assertThat(secondsWithoutLease(15)).isZero();
+        try (Lease lease = views.acquire(Duration.ZERO)) {
+            assertThat(lease.view().files()).isEqualTo(fitting);
+        }
+    }
+
+    @Test
+    void aCompactionFitsOnlyWithoutItsInputs() throws Exception {
+        node.change(node.registered("db/old/"), Map.of("db/new", 30));
+
         assertRecovers();
     }
 

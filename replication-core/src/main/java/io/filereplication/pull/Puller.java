@@ -402,10 +402,16 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         });
     }
 
-    /** Retries the pulls that wait for disk space. Never blocks. */
+    /** Retries the pulls that wait for disk space. They are queued on return, ahead of later files. */
     @Internal
     public void spaceFreed() {
-        owner.post(pulls::onSpaceFreed);
+        parts.files().spaceFreed();
+        boolean unused = owner.call(() -> {
+            if (!owner.isClosed()) {
+                pulls.onSpaceFreed();
+            }
+            return true;
+        });
     }
 
     /** Retries the pulls that wait for peers, because the members or their addresses have changed. Never blocks. */

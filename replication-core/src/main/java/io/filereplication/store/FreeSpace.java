@@ -70,6 +70,11 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         return reservations.missing(bytes) <= 0;
     }
 
+    /** Ends {@link #EXHAUSTED} early. */
+    void forgetShortage() {
+        exhaustedUntil = host.scheduler().nanoTime();
+    }
+
     /** See {@link LocalFiles#reclaimable}. */
     LocalFiles.Reclaimable reclaimable() throws StorageException {
         List<Kept> waiting = collector.collectNow();

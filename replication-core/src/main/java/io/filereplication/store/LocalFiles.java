@@ -121,6 +121,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Returns true if this many bytes can be written without deleting anything. */
     boolean hasSpace(long bytes) throws StorageException;
 
+    /** Forgets a recent lack of space, because a view with deleted files is gone. Never blocks. */
+    void spaceFreed();
+
     /** Measures the space that new files can get. Looks up every file of the trash, and deletes none early. */
     Reclaimable reclaimable() throws StorageException;
 

@@ -497,6 +497,11 @@ public final class Store implements LocalFiles {
     }
 
     @Override
+    public void spaceFreed() {
+        parts.space().forgetShortage();
+    }
+
+    @Override
     public Reclaimable reclaimable() throws StorageException {
         return parts.space().reclaimable();
     }
