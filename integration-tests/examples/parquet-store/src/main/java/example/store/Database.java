@@ -100,7 +100,11 @@ final class Database {
 
         /** Adds the result of a query to the change, as a Parquet file. */
         void export(String sql, FileChange change, FilePath path) throws Exception {
-            execute("COPY (" + sql + ") TO " + quote(temporary) + " (FORMAT parquet)");
+            try {
+                execute("COPY (" + sql + ") TO " + quote(temporary) + " (FORMAT parquet)");
+            } catch (SQLException e) { // such as a full disk, which must not look like an invalid batch
+                throw new IOException("Cannot write " + path + ": " + e.getMessage(), e);
+            }
             change.put(path, temporary, Attributes.NONE);
         }
 
