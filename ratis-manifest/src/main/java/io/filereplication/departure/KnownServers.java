@@ -42,9 +42,7 @@ public record KnownServers(State state, long index, List<RaftPeer> servers) {
     public enum State {
         /** The server opens the file group after each start, even without the application's group. */
         SERVING,
-        /** The leader of the file group has confirmed that this server is not a member. */
-        REMOVED,
-        /** The server may still be a member, and is needed again if the application's group returns. */
+        /** The server opens the file group only if the application's group returns, or if another server recalls it. */
         UNUSED
     }
 

@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.util.List;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.api.GroupManagementApi;
 import org.apache.ratis.conf.RaftProperties;
@@ -17,6 +18,7 @@ import org.apache.ratis.proto.RaftProtos.GroupListReplyProto;
 import org.apache.ratis.proto.RaftProtos.GroupListRequestProto;
 import org.apache.ratis.proto.RaftProtos.GroupManagementRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
 import org.apache.ratis.protocol.GroupInfoReply;
@@ -38,11 +40,15 @@ import org.apache.ratis.util.ProtoUtils;
  * with an id that is derived from the file group's, so older releases and servers without the plugin reply without
  * harm. docs/internals/protocol.md has the messages.
  *
+ * @param storesApplication gets the id of a file group; see {@link Reply}. May wait for the disk
  * @param onRecalled gets the id of a file group of which this server has a trace. Must not block
  * @param beforeRemoval gets the id of a group that a client is about to remove from this server. May wait for the disk
  */
 public record Referrals(
-        RaftProperties properties, Consumer<RaftGroupId> onRecalled, Consumer<RaftGroupId> beforeRemoval)
+        RaftProperties properties,
+        Predicate<RaftGroupId> storesApplication,
+        Consumer<RaftGroupId> onRecalled,
+        Consumer<RaftGroupId> beforeRemoval)
         implements ServerInterceptor {
 
     /**
@@ -51,8 +57,14 @@ public record Referrals(
      * @param groups the groups that the server serves
      * @param hasTrace true if the server has stored something of the file group. Always false up to release 0.6.0
      * @param hasLog true if it has committed entries of the file group, even if it does not serve them
+     * @param storesApplication true if it has the directory of the application's group, which Ratis opens at each start
      */
-    public record Reply(List<RaftGroupId> groups, boolean hasTrace, boolean hasLog, List<RaftPeer> known) {}
+    public record Reply(
+            List<RaftGroupId> groups,
+            boolean hasTrace,
+            boolean hasLog,
+            boolean storesApplication,
+            List<RaftPeer> known) {}
 
     /** Requests a referral. Blocks. */
     public static Reply request(AdminClient admin, RaftGroupId ofFiles, RaftPeer server) throws IOException {
@@ -61,13 +73,14 @@ public record Referrals(
             GroupManagementApi api = client.getGroupManagementApi(server.getId());
             List<RaftGroupId> groups = api.list().getGroupIds();
             if (!groups.contains(referral)) {
-                return new Reply(groups, false, false, List.of());
+                return new Reply(groups, false, false, false, List.of());
             }
             GroupInfoReply info = api.info(referral);
             return new Reply(
                     groups,
                     true,
                     info.isRaftStorageHealthy(),
+                    info.getRoleInfoProto().getRole() == RaftPeerRole.FOLLOWER,
                     List.copyOf(info.getGroup().getPeers()));
         } catch (StatusRuntimeException e) {
             throw GrpcUtil.unwrapException(e);
@@ -131,6 +144,9 @@ public record Referrals(
                 KnownServers.read(directories).orElse(KnownServers.NONE).servers();
         GroupInfoReplyProto.Builder reply =
                 GroupInfoReplyProto.newBuilder().setIsRaftStorageHealthy(directories.hasLog());
+        if (storesApplication.test(directories.id())) {
+            reply.getRoleBuilder().setRole(RaftPeerRole.FOLLOWER);
+        }
         reply.getGroupBuilder().setGroupId(request.getRaftGroupId()).addAllPeers(ProtoUtils.toRaftPeerProtos(known));
         reply.getRpcReplyBuilder()
                 .setRequestorId(request.getRequestorId())

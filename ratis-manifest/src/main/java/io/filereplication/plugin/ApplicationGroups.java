@@ -235,10 +235,10 @@ final class ApplicationGroups implements StateMachine.Registry {
                     || (beside != null && beside.tracker().isStranded() && table.followsMembers())) {
                 reopen(settings);
             }
-        } else if (beside == null || beside.removal().problem().isPresent()) {
-            release(id, State.UNUSED);
-        } else if (beside.tracker().duty() instanceof Duty.Released released) {
-            release(id, released.state());
+        } else if (beside == null
+                || beside.removal().problem().isPresent()
+                || beside.tracker().duty() instanceof Duty.Released) {
+            release(id);
         } else if (beside.tracker().duty() instanceof Duty.Beside) {
             beside.tracker().onRemoved();
         } else if (beside.tracker().isStranded()) {
@@ -256,13 +256,13 @@ final class ApplicationGroups implements StateMachine.Registry {
         }
     }
 
-    private void release(RaftGroupId id, State state) throws IOException {
+    private void release(RaftGroupId id) throws IOException {
         if (tryClose(id)) {
             FileGroupDirectories directories = directoriesOf(GroupBeside.idOf(id));
             directories.setAside();
             Optional<KnownServers> known = KnownServers.read(directories);
             if (known.isPresent()) {
-                known.get().in(state).write(directories);
+                known.get().in(State.UNUSED).write(directories);
             }
             log.info(LOG, "no longer serves the files of {}, which stay on the disk until deleteFiles is called", id);
         }

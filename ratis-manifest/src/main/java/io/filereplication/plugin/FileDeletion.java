@@ -1,7 +1,6 @@
 package io.filereplication.plugin;
 
 import io.filereplication.departure.KnownServers;
-import io.filereplication.departure.KnownServers.State;
 import io.filereplication.departure.Referrals;
 import io.filereplication.departure.Survey;
 import io.filereplication.ids.RaftIds;
@@ -94,7 +93,12 @@ final class FileDeletion {
         Survey survey = Survey.take(
                 self, known.servers(), server -> Referrals.request(node.admin, directories.id(), where.apply(server)));
         if (survey.serving(id).isEmpty()) {
-            return known.state() == State.REMOVED ? Optional.empty() : survey.signOf(id);
+            // Even a server that the file group has removed may have the only referral to a silent member.
+            List<RaftPeer> storing = survey.servers(Referrals.Reply::storesApplication);
+            return storing.isEmpty()
+                    ? survey.signOf(id)
+                    : Optional.of("that group's directory is still on " + Survey.names(storing)
+                            + ", so the group returns at the next start there");
         }
         Optional<GroupMembers> wanted = confirmed(id, survey, where);
         Optional<GroupMembers> present = confirmed(directories.id(), survey, where);

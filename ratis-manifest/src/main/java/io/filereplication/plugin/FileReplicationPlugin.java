@@ -693,7 +693,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
             interceptors.add(new StartingGroupFix(local::get));
             interceptors.add(new PeerDiscovery(
                     local, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
-            interceptors.add(new Referrals(properties, groups::onRecalled, groups::beforeRemoval));
+            interceptors.add(
+                    new Referrals(properties, groups::storesApplicationOf, groups::onRecalled, groups::beforeRemoval));
             interceptors.add(new HistoryGuard(groups::participation));
             return interceptors;
         }

@@ -82,12 +82,16 @@ public final class FileReplicationServer implements AutoCloseable {
     }
 
     /**
-     * Deletes the files of a group that you have removed from this server: the storage root with its trash, and the log
-     * and the markers of the file group. The secret and the other groups stay. Does nothing if the group has no files
-     * here. After a failure or a crash, repeat the call.
+     * Deletes the files of a group that you have removed from this server: the storage root with its trash and its
+     * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. Does
+     * nothing if the group has no files here. After a failure or a crash, repeat the call.
      *
      * <p>Waits until the files have moved to the group's present members, or all last known members reply that they lack
-     * the group. To use the id of a deleted group for a new one, first make this call on all its former members.
+     * the group and its directory. To use the id of a deleted group for a new one, first make this call on all its
+     * former members.
+     *
+     * <p>This server cannot trace a group that has left a server with release 0.6.0 or older, or whose manifest is
+     * inside your state machine. If such a group has moved, first check that its present members have all files.
      *
      * @param timeout limits the wait, but neither the requests of one attempt nor the deletion
      * @throws MemberChangeException of the kind {@code INVALID} if the server still has your group or its directory, and

@@ -32,6 +32,8 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
     private static final Logger LOG = LoggerFactory.getLogger(GroupHomes.class);
     private static final String MARKER = "group-";
     private static final String ANY_UUID = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx".replace("x", "[0-9a-f]");
+    /** A file system has this directory at its top, and only root may read it. */
+    private static final String LOST_AND_FOUND = "lost+found";
 
     /** A group keeps its directory, even if a later start does not name the same group in {@code setGroup}. */
     Path directoryOf(RaftGroupId id) {
@@ -108,7 +110,7 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
     }
 
     /**
-     * Returns the real path of a removed group's storage root, or nothing if it has none any more.
+     * Returns a removed group's storage root, or nothing if it has none any more.
      *
      * @param inUse the storage roots of open groups, and all other paths that must stay
      * @throws IOException if the storage root contains something that must stay
@@ -128,20 +130,31 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
         }
         Path root = named.toRealPath();
         for (Path path : staying) {
-            if (Files.exists(path) && path.toRealPath().startsWith(root)) {
+            if (Files.exists(path) && leadsThrough(path, root)) {
                 throw new IOException("The storage root " + root + " of " + id + " contains " + path
-                        + ", which must stay. Nothing was deleted. Delete the group's files and "
+                        + ", which must stay. Nothing was deleted. Unless another group uses the same root, delete the"
+                        + " group's files and "
                         + FilePath.RESERVED_SEGMENT + " there yourself, and call this method again");
             }
         }
-        return Optional.of(root);
+        return Optional.of(named);
+    }
+
+    /** Returns true if an existing path ends inside the real path {@code root}, or uses a link there. */
+    private static boolean leadsThrough(Path path, Path root) throws IOException {
+        for (Path step = path.toAbsolutePath(); step != null; step = step.getParent()) {
+            if (step.toRealPath().startsWith(root)) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Deletes the plugin's own directory last, because it identifies the storage root after a crash. */
     static void deleteRoot(Path root) throws IOException {
         Path reserved = root.resolve(FilePath.RESERVED_SEGMENT);
         for (Path entry : RaftDirectory.list(root, "*")) {
-            if (!entry.equals(reserved)) {
+            if (!entry.equals(reserved) && !entry.endsWith(LOST_AND_FOUND)) {
                 Trees.delete(entry);
             }
         }
@@ -163,9 +176,9 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
         }
     }
 
-    /** A mount point stays, and so does a directory with files of the application. */
+    /** A mount point or a link stays, and so does a directory with files of the application. */
     private static void deleteIfPossible(Path directory) {
-        if (!directory.toFile().delete()) {
+        if (Files.isSymbolicLink(directory) || !directory.toFile().delete()) {
             LOG.debug("{} stays", directory);
         }
     }

@@ -211,6 +211,11 @@ final class GroupTable {
         return marked != null && marked.foreign().isEmpty();
     }
 
+    /** Returns true if the application's group beside this file group has a Raft directory. */
+    boolean storesApplicationOf(RaftGroupId ofFiles) {
+        return storedIds().stream().map(GroupBeside::idOf).anyMatch(ofFiles::equals);
+    }
+
     /** The groups that have a Raft directory. */
     List<RaftGroupId> storedIds() {
         return RaftDirectories.of(shared.properties).stream()

@@ -2,7 +2,6 @@ package io.filereplication.plugin;
 
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
-import io.filereplication.departure.KnownServers.State;
 import io.filereplication.departure.MemberTrail;
 import io.filereplication.departure.Referrals;
 import io.filereplication.departure.Survey;
@@ -67,7 +66,7 @@ final class GroupTracker {
         record Needed(String reason, long sinceNanos, boolean isLogged) implements Duty {}
 
         /** The file group can be closed. */
-        record Released(State state) implements Duty {}
+        record Released() implements Duty {}
     }
 
     /** {@code where} returns a peer with the addresses that this node uses for it. */
@@ -178,11 +177,11 @@ final class GroupTracker {
         if (confirmed(ofFiles, survey)
                 .filter(members -> members.find(self) == null)
                 .isPresent()) {
-            return new Duty.Released(State.REMOVED);
+            return new Duty.Released();
         }
         Optional<String> reason = survey.signOf(ofApplication);
         if (reason.isEmpty()) {
-            return new Duty.Released(State.UNUSED);
+            return new Duty.Released();
         }
         if (!(before instanceof Duty.Needed needed)) {
             return new Duty.Needed(reason.get(), time.nanoTime(), false);

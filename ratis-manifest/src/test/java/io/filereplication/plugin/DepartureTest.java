@@ -105,6 +105,76 @@ class DepartureTest {
     }
 
     @Test
+    void aStorageRootOnItsOwnVolumeCanBeUsedAgain() throws Exception {
+        Host host = new Host();
+        Path volume = Files.createDirectory(directory.resolve("volume"));
+        Files.createSymbolicLink(host.member.data().resolve("files"), volume);
+        host.builder.setGroup(RaftGroup.valueOf(id, host.member.peer()));
+        host.start().put(id, "old");
+        host.remove(id);
+        host.server.deleteFiles(id, TIMEOUT);
+        host.server.close();
+
+        host.start().put(id, "new");
+
+        assertThat(volume.toFile().list()).containsExactlyInAnyOrder(FilePath.RESERVED_SEGMENT, "new");
+        Files.createDirectory(volume.resolve("lost+found"));
+        host.remove(id);
+        host.server.deleteFiles(id, TIMEOUT);
+        assertThat(volume.toFile().list()).containsExactly("lost+found");
+    }
+
+    @Test
+    void aStorageRootWithALinkToTheSecretIsNotDeleted() throws Exception {
+        Path root = directory.resolve("files");
+        Files.createDirectories(root.resolve(FilePath.RESERVED_SEGMENT));
+        Path keys = Files.createSymbolicLink(root.resolve("keys"), Files.createDirectory(directory.resolve("vault")));
+        Path secret = Files.createFile(keys.resolve("key"));
+        GroupHomes homes = new GroupHomes(directory, id, settings -> settings);
+
+        assertThatIOException()
+                .isThrownBy(() -> homes.deletableRootOf(homes.settingsOf(id), List.of(secret)))
+                .withMessageContaining(secret.toString());
+    }
+
+    @Test
+    @Tag("slow")
+    void theOnlyReferralToASilentMemberIsNotDeleted() throws Exception {
+        Host first = new Host();
+        first.builder.followMembers(false);
+        Host second = new Host().start();
+        Host third = new Host().start();
+        first.start().add(id, first);
+        first.put(id, "a");
+        move(first, second);
+        move(second, third);
+        second.awaitSetAside();
+        third.server.close();
+
+        second.assertDeletionIsRejected(Kind.TIMED_OUT, "n3 may still have that group");
+        first.assertDeletionIsRejected(Kind.TIMED_OUT, "n3 may still have that group");
+    }
+
+    @Test
+    @Tag("slow")
+    void theFilesOfAGroupThatReturnsAtTheNextStartOfAnotherServerAreNotDeleted() throws Exception {
+        Host from = new Host();
+        from.builder.followMembers(false);
+        Host to = new Host().start();
+        from.start().add(id, from);
+        from.put(id, "a");
+        move(from, to);
+        to.manage(GroupManagementRequest.newRemove(
+                ClientId.randomId(), to.member.peer().getId(), 1, id, false, false));
+        hosts.forEach(Host::awaitSetAside);
+
+        from.assertDeletionIsRejected(Kind.TIMED_OUT, "directory is still on n2");
+
+        Trees.delete(to.member.raft().resolve(id.getUuid().toString()));
+        from.server.deleteFiles(id, TIMEOUT);
+    }
+
+    @Test
     void ratisNeverOpensALogThatAnEarlierReleaseHasLeft() throws Exception {
         Host host = new Host().start();
         host.add(id, host);
