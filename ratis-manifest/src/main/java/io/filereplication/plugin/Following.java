@@ -41,6 +41,7 @@ import org.slf4j.LoggerFactory;
  */
 final class Following {
     private static final Logger LOG = LoggerFactory.getLogger(Following.class);
+    private static final String CHANGE_YOURSELF = "Change the members of the file group (changeMembers)";
     private static final Duration INTERVAL = Duration.ofSeconds(1);
     /** Each attempt ends the round, which expires running puts. So a step waits for as long as it is wanted. */
     private static final Duration STEP_TIMEOUT = Duration.ofDays(1);
@@ -91,7 +92,7 @@ final class Following {
 
     /** The reason why this server stays without the application's group, or else the difference. Reads only memory. */
     Optional<Problem> problem() {
-        return tracker.problem().or(this::difference);
+        return tracker.problem(follows ? obstacle : CHANGE_YOURSELF).or(this::difference);
     }
 
     /** The servers that may know the leader of the application's group, which may have left all members of the files. */
@@ -103,10 +104,7 @@ final class Following {
 
     private Optional<Problem> difference() {
         String detail = obstacle.isEmpty() ? "The leader of the file group is changing its members" : obstacle;
-        return difference(
-                application.newest(),
-                files.last(),
-                follows ? detail : "Change the members of the file group (changeMembers)");
+        return difference(application.newest(), files.last(), follows ? detail : CHANGE_YOURSELF);
     }
 
     static Optional<Problem> difference(GroupMembers wanted, GroupMembers present, String wayOut) {

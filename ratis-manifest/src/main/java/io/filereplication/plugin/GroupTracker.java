@@ -113,15 +113,19 @@ final class GroupTracker {
         return isStranded;
     }
 
-    /** Present while this server serves the files without the application's group. Reads only memory. */
-    Optional<Problem> problem() {
+    /**
+     * Present while this server serves the files without the application's group. Reads only memory.
+     *
+     * @param obstacle a sentence that says why the file group does not remove this server, or an empty string
+     */
+    Optional<Problem> problem(String obstacle) {
         if (!(duty() instanceof Duty.Needed needed)) {
             return Optional.empty();
         }
         String sentence = ofApplication + " has left this server, which keeps serving its files until the file group"
                 + " has removed it, because " + needed.reason() + ". Do not switch off " + self + " yet";
         return Optional.of(Code.MEMBERS_DIFFER
-                .problem(sentence)
+                .problem(obstacle.isEmpty() ? sentence : sentence + ". " + obstacle)
                 .with("keep", context.self())
                 .with("missing", List.of()));
     }
@@ -188,7 +192,7 @@ final class GroupTracker {
         }
         boolean isUnusual = time.nanoTime() - needed.sinceNanos() > USUAL_STAY.toNanos();
         if (isUnusual && !needed.isLogged()) {
-            problem().ifPresent(problem -> context.log().warn(LOG, "{}", problem));
+            problem("").ifPresent(problem -> context.log().warn(LOG, "{}", problem));
         }
         return new Duty.Needed(reason.get(), needed.sinceNanos(), isUnusual);
     }

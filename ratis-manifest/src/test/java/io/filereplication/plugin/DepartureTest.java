@@ -175,6 +175,22 @@ class DepartureTest {
     }
 
     @Test
+    @Tag("slow")
+    void theStatusNamesAFilterThatKeepsTheFilesFromMoving() throws Exception {
+        Host from = new Host().start();
+        Host to = new Host();
+        to.builder.configureGroups(settings -> settings.withFilter((path, attributes) -> false));
+        from.add(id, from);
+        from.put(id, "a");
+
+        move(from, to.start());
+
+        from.awaitProblem("has left this server");
+        from.awaitProblem("n2: its filter excludes the file");
+        from.assertDeletionIsRejected(Kind.TIMED_OUT, "still on n2");
+    }
+
+    @Test
     void ratisNeverOpensALogThatAnEarlierReleaseHasLeft() throws Exception {
         Host host = new Host().start();
         host.add(id, host);
