@@ -25,7 +25,7 @@ public final class TooFewCopiesException extends IOException {
                         .collect(Collectors.joining("; ", " (", ")"));
     }
 
-    /** Returns, for each member that was sent a hold request, why it does not hold the file. */
+    /** Returns, for each member that has failed or delayed a hold request, why it does not hold the file. */
     public Map<NodeId, String> reasons() {
         return reasons;
     }

@@ -144,28 +144,30 @@ public final class TrashRequests {
             for (Member member : members) {
                 EmptiedTrash result = member.poll();
                 if (result != null) {
-                    results.add(isCurrent ? result : unconfirmed(result));
+                    results.add(withOwnCause(isCurrent || !result.isComplete() ? result : unconfirmed(result)));
                 }
             }
             return results.size() == members.size() ? List.copyOf(results) : null;
         }
     }
 
-    private EmptiedTrash unconfirmed(EmptiedTrash result) {
-        String reason = result.isComplete()
-                ? "it may have missed deletes, because no quorum has confirmed the end of the log"
-                : result.reason();
-        String cause = node.writer()
+    private static EmptiedTrash unconfirmed(EmptiedTrash result) {
+        return asIncomplete(result, "it may have missed deletes, because no quorum has confirmed the end of the log");
+    }
+
+    /** A node that has left the group may not reach a healthy member. */
+    private EmptiedTrash withOwnCause(EmptiedTrash result) {
+        return node.writer()
                 .refusal()
-                .map(why -> ". The calling node gets no log entries: " + why.getMessage())
-                .orElse("");
+                .filter(why -> !result.isComplete() && result.outcome() != Outcome.TOO_OLD)
+                .map(why -> asIncomplete(
+                        result, result.reason() + ". The calling node gets no log entries: " + why.getMessage()))
+                .orElse(result);
+    }
+
+    private static EmptiedTrash asIncomplete(EmptiedTrash result, String reason) {
         return new EmptiedTrash(
-                result.member(),
-                result.isComplete() ? Outcome.INCOMPLETE : result.outcome(),
-                reason + cause,
-                result.files(),
-                result.bytes(),
-                result.remainingFiles());
+                result.member(), Outcome.INCOMPLETE, reason, result.files(), result.bytes(), result.remainingFiles());
     }
 
     /** The caller's exchange with one member. */

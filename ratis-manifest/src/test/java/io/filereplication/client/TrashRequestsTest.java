@@ -7,6 +7,7 @@ import io.filereplication.EmptiedTrash;
 import io.filereplication.EmptiedTrash.Outcome;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.manifest.Change;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.status.proto.StatusProtocol.EmptiedProto;
@@ -19,6 +20,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -216,6 +218,19 @@ final class TrashRequestsTest {
                         Outcome.EMPTIED, Outcome.TOO_OLD, Outcome.TOO_OLD, Outcome.NO_RESPONSE, Outcome.NO_RESPONSE);
         assertThat(results.get(0).bytes()).isEqualTo(4);
         assertThat(results.get(4).reason()).contains("it is down");
+    }
+
+    @Test
+    void aCallerThatLeavesTheGroupMeanwhileBlamesNoMember() {
+        delete();
+
+        List<EmptiedTrash> results = call(CompletableFuture.completedFuture(null), Map.of(NodeId.of("n2"), request -> {
+            node.files.rejectWhile(() -> Optional.of(Problem.Code.REMOVED.problem("The group was removed")));
+            return CompletableFuture.failedFuture(new IOException("its address is not known"));
+        }));
+
+        assertThat(results.get(1).outcome()).isEqualTo(Outcome.INCOMPLETE);
+        assertThat(results.get(1).reason()).contains("The group was removed");
     }
 
     @Test

@@ -510,7 +510,11 @@ public final class WriteQuorum {
         reasons.keySet().removeAll(wanted.holders);
         for (HoldRequest request : wanted.requests) {
             NodeId id = request.member.id;
-            if (!wanted.holders.contains(id)) {
+            // The reply of a healthy member may be on its way.
+            boolean isSuspect = blocked.containsKey(id)
+                    || !isWithin(SLOW, wanted.need.begunNanos)
+                    || !isRecent(request.progressNanos);
+            if (!wanted.holders.contains(id) && isSuspect) {
                 reasons.put(id, blocked.getOrDefault(id, reasons.getOrDefault(id, "it has not replied")));
             }
         }

@@ -453,6 +453,20 @@ class WriteQuorumTest {
                 .withMessageContaining("b: its filter excludes the file");
     }
 
+    @Test
+    void aVoterThatHadNoTimeToReplyIsNotBlamed() {
+        says.put(B, () -> HoldAnswer.NOT_WANTED);
+        says.put(C, () -> HoldAnswer.NOT_WANTED);
+        CompletableFuture<Long> held = holders.hold(List.of(file(10)), 3, true);
+        time.runAll();
+
+        assertThat(held)
+                .failsWithin(Duration.ZERO)
+                .withThrowableThat()
+                .withMessageContaining("its filter excludes the file")
+                .withMessageNotContaining("has not replied");
+    }
+
     /** A node that has lost log entries sends the same reply as an overloaded one. */
     @Test
     void aBusyVoterMayBeCatchingUp() {
