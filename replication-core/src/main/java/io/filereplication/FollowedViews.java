@@ -45,7 +45,7 @@ public interface FollowedViews extends AutoCloseable {
      * waits for it.
      *
      * @throws StorageException if there is no view. The kind is {@link StorageException.Kind#BUSY} after {@code timeout}, and the message
-     *     names the obstacle. A failure of the disk and a closed node are reported at once. The kind is {@link StorageException.Kind#NO_LINKS} if the
+     *     names the obstacle. A failure of the disk and a closed or removed node are reported at once. The kind is {@link StorageException.Kind#NO_LINKS} if the
      *     view is empty only because the directory can have no links to the files
      * @throws IllegalStateException after {@link #close}
      */

@@ -72,7 +72,7 @@ public final class LocalFileReplication extends Writes {
         this.trash = trash;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
         this.followers = new ViewFollowers(
-                new ViewFollowers.Node(node.manifest(), node.files(), node.puller()),
+                new ViewFollowers.Node(node.manifest(), node.files(), node.puller(), node.writer()::refusal),
                 node.callbacks(),
                 node.scheduler(),
                 this::currentIndex,

@@ -21,6 +21,11 @@ import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
@@ -46,6 +51,8 @@ final class Following {
     /** Each attempt ends the round, which expires running puts. So a step waits for as long as it is wanted. */
     private static final Duration STEP_TIMEOUT = Duration.ofDays(1);
 
+    private static final String STILL_MEMBER = "It is a member of the application's group: remove it there";
+
     private final GroupContext context;
     private final RaftGroupId ofApplication;
     private final GroupTracker tracker;
@@ -56,6 +63,8 @@ final class Following {
     private final Supplier<MemberChange.Group> groups;
     private final Function<NodeId, CompletableFuture<?>> handOver;
     private final Scheduler time;
+    /** Sends the requests of {@link #awaitRemoved}, which may outlast its timeout and this group. */
+    private final Executor checks;
     /** The reason why this leader makes no progress, or an empty string. */
     private volatile String obstacle = "";
     /** Only the worker uses this field. */
@@ -83,6 +92,7 @@ final class Following {
         this.groups = groups;
         this.handOver = handOver;
         this.time = context.newScheduler("following", 1);
+        this.checks = context.node().applicationThreads.newExecutor(context.name() + "-removal", 1);
     }
 
     /** Call this once. Never blocks. */
@@ -138,18 +148,25 @@ final class Following {
     /** See {@link ReplicatedGroup#awaitRemoved}. */
     void awaitRemoved(RaftPeerId server, Duration timeout) throws MemberChangeException, InterruptedException {
         Deadline deadline = new Deadline(time, timeout);
+        String reason =
+                application.newest().find(server) != null ? STILL_MEMBER : "The members have not replied in time";
         while (true) {
-            application.refresh(contacts());
-            Optional<GroupMembers> present = files.request(application.newest());
-            String reason;
-            if (application.newest().find(server) != null) {
-                reason = "It is a member of the application's group: remove it there";
-            } else if (present.isEmpty()) {
-                reason = "No leader of the file group confirms its members: start the servers that are down";
-            } else if (present.get().find(server) != null) {
-                reason = difference().map(Problem::sentence).orElse("It is a member of the file group");
-            } else {
-                return;
+            FutureTask<Optional<String>> check = new FutureTask<>(() -> reasonToKeep(server));
+            checks.execute(check);
+            try {
+                Optional<String> found = timeout.isZero()
+                        ? check.get()
+                        : check.get(deadline.left().toNanos(), TimeUnit.NANOSECONDS);
+                if (found.isEmpty()) {
+                    return;
+                }
+                reason = found.get();
+            } catch (TimeoutException e) {
+                LOG.debug("{}: the last check of {} is still running", context.log(), server);
+            } catch (ExecutionException e) {
+                throw new IllegalStateException("Cannot check if " + server + " was removed: " + Reasons.of(e), e);
+            } finally {
+                check.cancel(false);
             }
             RaftServer local = context.server().started();
             if (local != null && local.getLifeCycleState().isClosingOrClosed()) {
@@ -161,8 +178,23 @@ final class Following {
             if (deadline.isOver()) {
                 throw new MemberChangeException(Kind.TIMED_OUT, server + " must keep running. " + reason);
             }
-            time.sleep(INTERVAL.dividedBy(3));
+            time.sleep(Collections.min(List.of(INTERVAL.dividedBy(3), deadline.left())));
         }
+    }
+
+    /** Blocks for seconds for each member that is frozen. */
+    private Optional<String> reasonToKeep(RaftPeerId server) throws InterruptedException {
+        application.refresh(contacts());
+        Optional<GroupMembers> present = files.request(application.newest());
+        if (application.newest().find(server) != null) {
+            return Optional.of(STILL_MEMBER);
+        }
+        if (present.isEmpty()) {
+            return Optional.of("No leader of the file group confirms its members: start the servers that are down");
+        }
+        return present.get().find(server) == null
+                ? Optional.empty()
+                : Optional.of(difference().map(Problem::sentence).orElse("It is a member of the file group"));
     }
 
     private void poll() {

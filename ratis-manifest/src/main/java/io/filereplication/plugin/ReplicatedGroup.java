@@ -316,6 +316,7 @@ public final class ReplicatedGroup {
      * <p>You need this call only before you stop a process for ever. A running server keeps serving the files for as
      * long as they need it, even if you remove the application's group there.
      *
+     * @param timeout zero checks once, and waits for the replies of that check
      * @throws MemberChangeException of the kind {@code TIMED_OUT}, with the reason why the server must keep running
      * @throws IllegalStateException unless the files are beside a group of the application
      */

@@ -1,5 +1,6 @@
 package io.filereplication.view;
 
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.View;
@@ -57,14 +58,16 @@ public final class ViewFollowers implements ManifestListener {
     private final @Nullable Scheduler timer;
     private final Creator creator;
     private final Supplier<CompletableFuture<Long>> barrier;
+    private final Supplier<Optional<ChangeRefusedException>> refusal;
     private final NodeLog log;
     private final @Nullable SpaceRecovery recovery;
     private final List<Follower> followers = new CopyOnWriteArrayList<>();
     /** Guarded by this object, so that a new follower cannot miss the close. */
     private boolean isNodeClosed;
 
-    /** The parts of a node whose disk can fill up. */
-    public record Node(Manifest manifest, LocalFiles files, Puller puller) {}
+    /** The parts of a node whose disk can fill up. {@code refusal} is present while the node rejects calls. */
+    public record Node(
+            Manifest manifest, LocalFiles files, Puller puller, Supplier<Optional<ChangeRefusedException>> refusal) {}
 
     /** Creates one directory, and rejects a place where no view can be. */
     @FunctionalInterface
@@ -171,6 +174,7 @@ public final class ViewFollowers implements ManifestListener {
         this.timer = timer;
         this.creator = creator;
         this.barrier = barrier;
+        this.refusal = node == null ? Optional::empty : node.refusal();
         this.log = log;
         this.recovery = node == null || timer == null
                 ? null
@@ -310,7 +314,7 @@ public final class ViewFollowers implements ManifestListener {
             this.prefix = prefix;
             this.views = views;
             this.source = source;
-            this.leases = new ViewLeases(prefix, barrier, this);
+            this.leases = new ViewLeases(prefix, barrier, refusal, this);
             this.pacer =
                     timer == null ? null : new Pacer(timer, task -> tryExecute(threads.own(), task), this::pacedPass);
         }

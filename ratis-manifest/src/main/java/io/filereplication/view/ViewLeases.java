@@ -1,5 +1,6 @@
 package io.filereplication.view;
 
+import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileEntry;
 import io.filereplication.FileReplication.View;
 import io.filereplication.FollowedViews.Lease;
@@ -99,6 +100,7 @@ final class ViewLeases {
 
     private final String prefix;
     private final Supplier<CompletableFuture<Long>> barrier;
+    private final Supplier<Optional<ChangeRefusedException>> refusal;
     private final Listener listener;
     /** Only the current view gets new leases, so an unused view stays unused. */
     private final Set<ViewLease> open = new HashSet<>();
@@ -117,9 +119,14 @@ final class ViewLeases {
     private long checkedIndex = -1;
 
     /** {@code barrier} supplies a log index that this node has applied, and that includes all earlier commits. */
-    ViewLeases(String prefix, Supplier<CompletableFuture<Long>> barrier, Listener listener) {
+    ViewLeases(
+            String prefix,
+            Supplier<CompletableFuture<Long>> barrier,
+            Supplier<Optional<ChangeRefusedException>> refusal,
+            Listener listener) {
         this.prefix = prefix;
         this.barrier = barrier;
+        this.refusal = refusal;
         this.listener = listener;
     }
 
@@ -306,8 +313,18 @@ final class ViewLeases {
                 throw new StorageException(
                         kind, none + (why == null ? ": try again later" : ". " + describe(why)), why);
             }
-            TimeUnit.NANOSECONDS.timedWait(this, left);
+            awaitPass(left);
         }
+    }
+
+    /** A node that has left its group gets neither the file nor the leader that its last pass lacked. */
+    private synchronized void awaitPass(long nanos) throws StorageException, InterruptedException {
+        Optional<ChangeRefusedException> why = failure == null || isWithheld ? Optional.empty() : refusal.get();
+        if (why.isPresent()) {
+            throw new StorageException(
+                    "No view of '" + prefix + "' can be made. " + why.get().getMessage(), why.get());
+        }
+        TimeUnit.NANOSECONDS.timedWait(this, nanos);
     }
 
     Lease acquireCurrent(Duration timeout) throws StorageException, InterruptedException {
@@ -342,7 +359,7 @@ final class ViewLeases {
             if (left <= 0) {
                 throw notCurrent(StorageException.Kind.BUSY, "It is being made: try again later", null);
             }
-            TimeUnit.NANOSECONDS.timedWait(this, left);
+            awaitPass(left);
         }
     }
 

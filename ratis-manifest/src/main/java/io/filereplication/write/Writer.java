@@ -9,6 +9,7 @@ import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.ProblemException;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Change;
 import io.filereplication.manifest.LogEntries;
@@ -268,7 +269,11 @@ public final class Writer implements AutoCloseable {
         if (problem.isEmpty()) {
             standstill = Optional::empty;
         }
-        return problem.map(obstacle -> rejected(Reason.NOT_SENT, obstacle.sentence()));
+        return problem.map(obstacle -> {
+            ChangeRefusedException why = rejected(Reason.NOT_SENT, obstacle.sentence());
+            why.initCause(new ProblemException(obstacle, null));
+            return why;
+        });
     }
 
     /**

@@ -21,6 +21,7 @@ import io.filereplication.OutcomeUnknownException;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.client.InMemoryFileReplication;
 import io.filereplication.log.Reasons;
+import io.filereplication.node.control.Advice;
 import io.filereplication.plugin.CallRows.Arguments;
 import io.filereplication.plugin.CallRows.Needs;
 import io.filereplication.plugin.CallRows.Row;
@@ -31,6 +32,7 @@ import io.filereplication.write.WriterSettings;
 import java.io.IOException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -49,8 +51,10 @@ import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.function.CheckedRunnable;
 import org.awaitility.core.ThrowingRunnable;
 import org.junit.jupiter.api.AfterEach;
@@ -238,6 +242,9 @@ class CallTableTest {
             n2.group(id).awaitRemoved(first.peer().getId(), BOUND);
             awaitRefusal();
         });
+        assertThat(Advice.message(catchThrowable(() -> subject.files().delete(FILE))))
+                .as("the message of fr")
+                .doesNotContain("changeMembers");
         checkEffects(n2.files(id));
     }
 
@@ -313,6 +320,21 @@ class CallTableTest {
             }
         } finally {
             applies.complete(null);
+        }
+    }
+
+    /** In the columns, a member that is down rejects connections at once. */
+    @Test
+    @Tag("slow")
+    void awaitRemovedEndsBeforeItsRequestsToAFrozenMember() throws Exception {
+        startGroup(State.WITHOUT_QUORUM);
+        loseQuorum();
+        try (ServerSocket frozen = new ServerSocket()) {
+            frozen.bind(NetUtils.createSocketAddr(second.peer().getAddress()));
+
+            retry(() -> assertThat(catchThrowable(
+                            () -> subject.group().awaitRemoved(RaftPeerId.valueOf("n3"), Duration.ofMillis(100))))
+                    .hasMessageContaining("have not replied"));
         }
     }
 

@@ -1,10 +1,12 @@
 package io.filereplication.plugin;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.FollowedViews;
 import io.filereplication.Problem;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -73,14 +75,14 @@ class ReturningNodeTest {
     @Test
     void callsFailUntilTheNodeIsAddedAndNoLonger() throws Exception {
         FileReplicationNode returning = start(second, false);
-        assertThat(returning.files().awaitLocal(MISSED, Duration.ofDays(1)))
-                .failsWithin(TIMEOUT)
-                .withThrowableThat()
-                .withMessageContaining("not a member");
+        try (FollowedViews views = returning.files().follow("", directory.resolve("views"))) {
+            assertThatThrownBy(() -> views.acquire(TIMEOUT)).hasMessageContaining("not a member");
 
-        staying.group().changeMembers().add(second.peer(), TIMEOUT);
+            staying.group().changeMembers().add(second.peer(), TIMEOUT);
 
-        assertThat(returning.files().delete(MISSED)).isTrue();
+            views.acquire(TIMEOUT).close();
+            assertThat(returning.files().delete(MISSED)).isTrue();
+        }
     }
 
     private static Optional<Problem> standstill(FileReplicationNode node) {

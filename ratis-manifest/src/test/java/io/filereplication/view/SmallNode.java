@@ -41,6 +41,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
@@ -102,7 +103,7 @@ final class SmallNode implements AutoCloseable {
                 new PullerPeers(new Peer(), (origin, path) -> List.of(PEER), () -> Set.of(SELF, PEER)),
                 new PullerHost(opened, FileEvents.NONE, Runnable::run, time, clock, new Random(1)));
         followers = new ViewFollowers(
-                new ViewFollowers.Node(log.manifest, store, puller),
+                new ViewFollowers.Node(log.manifest, store, puller, Optional::empty),
                 new Callbacks(time::execute),
                 time,
                 this::barrier,
