@@ -14,6 +14,8 @@ import io.filereplication.write.WriterSettings;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -141,12 +143,10 @@ class ManifestGroupsIT extends ManifestClusterFixture {
         assertThat(its.get(FilePath.of("in-the-first"))).isNull();
         assertThat(manifest(node).get(FilePath.of("in-the-second"))).isNull();
 
-        try (RaftClient raft = cluster.client()) {
-            assertThat(raft.getGroupManagementApi(node.peer().getId())
-                            .remove(second.getGroupId(), true, false)
-                            .isSuccess())
-                    .isTrue();
-        }
+        // A client would repeat a slow removal, and the second request fails.
+        var removal = GroupManagementRequest.newRemove(
+                ClientId.randomId(), node.peer().getId(), 1, second.getGroupId(), true, false);
+        assertThat(node.server().groupManagement(removal).isSuccess()).isTrue();
         await().atMost(TIMEOUT).until(() -> !its.isSettled());
         assertThat(manifest(node).count()).isEqualTo(1);
     }
