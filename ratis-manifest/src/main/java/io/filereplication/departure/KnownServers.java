@@ -83,9 +83,8 @@ public record KnownServers(State state, long index, List<RaftPeer> servers) {
     }
 
     /** Replaces the file. It is durable on return. */
-    public void write(FileGroupDirectories directories) throws IOException {
-        DurableFiles.LOCAL.replace(
-                directories.membersFile(), ".new", out -> toProperties().store(out, null));
+    public void write(Path file) throws IOException {
+        DurableFiles.LOCAL.replace(file, ".new", out -> toProperties().store(out, null));
     }
 
     private Properties toProperties() {

@@ -6,10 +6,12 @@ import io.filereplication.log.Reasons;
 import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.workaround.ConfigurationHistory;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
@@ -60,7 +62,12 @@ public final class MemberTrail implements AutoCloseable {
         addHistoryOf(application);
         addHistoryOf(own);
         application = own;
-        store();
+        if (own == null && !known.servers().isEmpty()) {
+            store(directories.id());
+        } else if (own != null && own.getInfo().getCurrentRole() != null) {
+            // Ratis has chosen the group's disk by now.
+            store(own.getMemberId().getGroupId());
+        }
     }
 
     /** Forgets all former members. Call this only while this server is a current member of both groups. */
@@ -94,16 +101,17 @@ public final class MemberTrail implements AutoCloseable {
         }
     }
 
-    private void store() {
+    private void store(RaftGroupId beside) {
         if (isClosed || known.isSame(stored)) {
             return;
         }
+        Path file = directories.membersFileBeside(beside);
         try {
-            known.write(directories);
+            known.write(file);
             stored = known;
         } catch (IOException e) {
             if (!Thread.currentThread().isInterrupted()) {
-                log.failure(LOG, "cannot write {}: {}", directories.membersFile(), Reasons.of(e));
+                log.failure(LOG, "cannot write {}: {}", file, Reasons.of(e));
             }
         }
     }

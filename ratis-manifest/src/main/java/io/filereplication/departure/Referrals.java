@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
 import java.util.UUID;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.apache.ratis.client.RaftClient;
@@ -15,11 +16,13 @@ import org.apache.ratis.grpc.GrpcUtil;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.GroupInfoRequestProto;
 import org.apache.ratis.proto.RaftProtos.GroupListReplyProto;
-import org.apache.ratis.proto.RaftProtos.GroupListRequestProto;
 import org.apache.ratis.proto.RaftProtos.GroupManagementRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftClientReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.proto.RaftProtos.RaftRpcReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
+import org.apache.ratis.proto.RaftProtos.SetConfigurationRequestProto;
 import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
 import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -41,13 +44,14 @@ import org.apache.ratis.util.ProtoUtils;
  * harm. docs/internals/protocol.md has the messages.
  *
  * @param storesApplication gets the id of a file group; see {@link Reply}. May wait for the disk
- * @param onRecalled gets the id of a file group of which this server has a trace. Must not block
+ * @param onRecalled gets the id of a file group of which this server has a trace, and the voters of the application's
+ *     group. Must not block
  * @param beforeRemoval gets the id of a group that a client is about to remove from this server. May wait for the disk
  */
 public record Referrals(
         RaftProperties properties,
         Predicate<RaftGroupId> storesApplication,
-        Consumer<RaftGroupId> onRecalled,
+        BiConsumer<RaftGroupId, List<RaftPeer>> onRecalled,
         Consumer<RaftGroupId> beforeRemoval)
         implements ServerInterceptor {
 
@@ -87,10 +91,15 @@ public record Referrals(
         }
     }
 
-    /** Tells {@code server} that the file group needs it again. Blocks. */
-    public static void recall(AdminClient admin, RaftGroupId ofFiles, RaftPeer server) throws IOException {
-        try (RaftClient client = admin.connect(recallId(ofFiles), List.of(server), null)) {
-            client.getGroupManagementApi(server.getId()).list();
+    /**
+     * Tells a server with a trace that the file group needs it again. Blocks.
+     *
+     * @param voters those of the application's group, which the server does not know if it ran an earlier release
+     */
+    public static void recall(AdminClient admin, RaftGroupId ofFiles, RaftPeer server, List<RaftPeer> voters)
+            throws IOException {
+        try (RaftClient client = admin.connect(recallId(ofFiles), List.of(server), server.getId())) {
+            client.admin().setConfiguration(voters);
         } catch (StatusRuntimeException e) {
             throw GrpcUtil.unwrapException(e);
         }
@@ -148,13 +157,17 @@ public record Referrals(
             reply.getRoleBuilder().setRole(RaftPeerRole.FOLLOWER);
         }
         reply.getGroupBuilder().setGroupId(request.getRaftGroupId()).addAllPeers(ProtoUtils.toRaftPeerProtos(known));
-        reply.getRpcReplyBuilder()
+        return reply.setRpcReply(successOf(request)).build();
+    }
+
+    private static RaftRpcReplyProto successOf(RaftRpcRequestProto request) {
+        return RaftRpcReplyProto.newBuilder()
                 .setRequestorId(request.getRequestorId())
                 .setReplyId(request.getReplyId())
                 .setRaftGroupId(request.getRaftGroupId())
                 .setCallId(request.getCallId())
-                .setSuccess(true);
-        return reply.build();
+                .setSuccess(true)
+                .build();
     }
 
     private static RaftGroupId groupOf(RaftRpcRequestProto request) {
@@ -177,26 +190,47 @@ public record Referrals(
                 sendReferral(info.getRpcRequest());
                 return;
             }
-            if (request instanceof GroupListRequestProto list && hasTrace(recallId(groupOf(list.getRpcRequest())))) {
-                onRecalled.accept(recallId(groupOf(list.getRpcRequest())));
-            } else if (request instanceof GroupManagementRequestProto change && change.hasGroupRemove()) {
+            if (request instanceof SetConfigurationRequestProto recall
+                    && hasTrace(recallId(groupOf(recall.getRpcRequest())))) {
+                acceptRecall(recall);
+                return;
+            }
+            if (request instanceof GroupManagementRequestProto change && change.hasGroupRemove()) {
                 beforeRemoval.accept(
                         ProtoUtils.toRaftGroupId(change.getGroupRemove().getGroupId()));
             }
             super.onMessage(request);
         }
 
-        @SuppressWarnings("unchecked") // This is the type of the reply to a request for a group's info.
         private void sendReferral(RaftRpcRequestProto request) {
-            hasReplied = true;
             try {
-                R reply = (R) referral(request);
-                call.sendHeaders(new Metadata());
-                call.sendMessage(reply);
-                call.close(Status.OK, new Metadata());
+                reply(referral(request));
             } catch (IOException e) {
-                call.close(Status.INTERNAL.withDescription("it cannot read its last known members"), new Metadata());
+                close(Status.INTERNAL.withDescription("it cannot read its last known members"));
             }
+        }
+
+        private void acceptRecall(SetConfigurationRequestProto recall) {
+            List<RaftPeer> voters = recall.getPeersList().stream()
+                    .limit(Survey.MAX_SERVERS)
+                    .map(ProtoUtils::toRaftPeer)
+                    .toList();
+            onRecalled.accept(recallId(groupOf(recall.getRpcRequest())), voters);
+            reply(RaftClientReplyProto.newBuilder()
+                    .setRpcReply(successOf(recall.getRpcRequest()))
+                    .build());
+        }
+
+        @SuppressWarnings("unchecked") // The caller knows the type of the reply from that of the request.
+        private void reply(Object message) {
+            call.sendHeaders(new Metadata());
+            call.sendMessage((R) message);
+            close(Status.OK);
+        }
+
+        private void close(Status status) {
+            hasReplied = true;
+            call.close(status, new Metadata());
         }
 
         @Override

@@ -22,6 +22,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.util.function.CheckedRunnable;
@@ -95,7 +96,7 @@ final class ApplicationGroups implements StateMachine.Registry {
         }
         for (RaftGroupId ofFiles : besideKnown) {
             if (table.find(ofFiles) == null && wasServing(ofFiles)) {
-                table.onRecalled(ofFiles);
+                table.onRecalled(ofFiles, List.of());
             }
         }
         table.scheduler.executeAfter(INTERVAL, this::poll);
@@ -194,7 +195,7 @@ final class ApplicationGroups implements StateMachine.Registry {
             RaftServer server = table.server.started();
             if (server != null) {
                 noteRemovals(server).forEach(id -> attempt(id, () -> advance(id)));
-                table.takeRecalled().forEach(ofFiles -> attempt(ofFiles, () -> resume(ofFiles)));
+                table.takeRecalled().forEach((ofFiles, voters) -> attempt(ofFiles, () -> resume(ofFiles, voters)));
             }
         } finally {
             table.scheduler.executeAfter(INTERVAL, this::poll);
@@ -262,16 +263,21 @@ final class ApplicationGroups implements StateMachine.Registry {
             directories.setAside();
             Optional<KnownServers> known = KnownServers.read(directories);
             if (known.isPresent()) {
-                known.get().in(State.UNUSED).write(directories);
+                known.get().in(State.UNUSED).write(directories.membersFile());
             }
             log.info(LOG, "no longer serves the files of {}, which stay on the disk until deleteFiles is called", id);
         }
     }
 
-    /** Opens a file group without the application's group. */
-    private synchronized void resume(RaftGroupId ofFiles) throws IOException {
+    /** Opens a file group without the application's group, which may be on {@code voters}. */
+    private synchronized void resume(RaftGroupId ofFiles, List<RaftPeer> voters) throws IOException {
         for (RaftGroupId id : homes.ids()) {
             if (GroupBeside.idOf(id).equals(ofFiles) && isClosed(id) && !homes.isTakenOver(id)) {
+                FileGroupDirectories directories = directoriesOf(ofFiles);
+                KnownServers.read(directories)
+                        .orElse(KnownServers.NONE)
+                        .with(voters)
+                        .write(directories.membersFile());
                 openFiles(homes.settingsOfRemoved(id));
                 advance(id);
             }

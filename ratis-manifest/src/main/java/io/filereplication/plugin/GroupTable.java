@@ -72,8 +72,8 @@ final class GroupTable {
      */
     private final Map<RaftGroupId, Participation> outliving = new HashMap<>();
 
-    /** The closed file groups that should be served again. */
-    private final Set<RaftGroupId> recalled = new HashSet<>();
+    /** The closed file groups that should be served again, with servers that have the application's group. */
+    private final Map<RaftGroupId, List<RaftPeer>> recalled = new HashMap<>();
 
     private boolean closed;
 
@@ -379,17 +379,17 @@ final class GroupTable {
     }
 
     /** Notes that a file group needs this server. Only {@link ApplicationGroups} acts on that. Never blocks. */
-    synchronized void onRecalled(RaftGroupId id) {
+    synchronized void onRecalled(RaftGroupId id, List<RaftPeer> voters) {
         if (find(id) == null) {
-            recalled.add(id);
+            recalled.put(id, voters);
         }
     }
 
     /** Returns the file groups that were recalled since the last call. */
-    synchronized List<RaftGroupId> takeRecalled() {
-        List<RaftGroupId> ids = List.copyOf(recalled);
+    synchronized Map<RaftGroupId, List<RaftPeer>> takeRecalled() {
+        Map<RaftGroupId, List<RaftPeer>> taken = Map.copyOf(recalled);
         recalled.clear();
-        return ids;
+        return taken;
     }
 
     synchronized List<Path> storageRoots() {

@@ -198,7 +198,7 @@ final class GroupTracker {
     }
 
     /** A deleted group can return on servers that the files had not reached, or on only some of their members. */
-    private void recallNeeded(Survey survey) throws InterruptedException {
+    private void recallNeeded(Survey survey, List<RaftPeer> voters) throws InterruptedException {
         List<RaftPeer> resting = survey.servers(reply -> reply.hasTrace()
                 && !reply.groups().contains(ofFiles)
                 && !reply.groups().contains(ofApplication));
@@ -209,7 +209,7 @@ final class GroupTracker {
         for (RaftPeer server : resting) {
             if (members.isEmpty() || members.get().find(server.getId()) != null) {
                 try {
-                    Referrals.recall(context.node().admin, ofFiles, where.apply(server));
+                    Referrals.recall(context.node().admin, ofFiles, where.apply(server), voters);
                 } catch (IOException e) {
                     LOG.debug("{}: cannot recall {}", context.log(), server, e);
                 }
@@ -266,7 +266,8 @@ final class GroupTracker {
             boolean isClosed = isClosedAsNonMember(files);
             if (wanted != null) {
                 // Only a current member recalls, because a former one may have the remains of a deleted group.
-                recallNeeded(survey);
+                recallNeeded(
+                        survey, wanted.getCurrentPeers().stream().map(where).toList());
                 isStranded = isClosed;
             } else if (isFirst || before instanceof Duty.Needed) {
                 duty.compareAndSet(before, nextDuty(before, survey));

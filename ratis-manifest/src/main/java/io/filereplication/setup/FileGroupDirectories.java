@@ -120,10 +120,20 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
 
     /** The file with the last known members. It need not exist. */
     public Path membersFile() {
-        List<Path> files = places().stream()
-                .map(directory -> directory.resolveSibling(id.getUuid() + ".members"))
-                .toList();
-        return files.stream().filter(Files::exists).findFirst().orElse(files.get(0));
+        return membersFileBeside(id);
+    }
+
+    /** Like {@link #membersFile}. A new file belongs on the disk of {@code group}, so that neither is missing alone. */
+    public Path membersFileBeside(RaftGroupId group) {
+        String name = id.getUuid() + ".members";
+        List<Path> directories = RaftDirectories.of(properties, group);
+        Stream<Path> withFile = directories.stream().filter(each -> Files.exists(each.resolveSibling(name)));
+        Stream<Path> withGroup =
+                directories.stream().filter(each -> Files.exists(each) || Files.exists(RaftDirectory.removed(each)));
+        return Stream.concat(withFile, withGroup)
+                .findFirst()
+                .orElse(directories.get(0))
+                .resolveSibling(name);
     }
 
     /** Deletes the log and the markers of a closed group. A crash leaves no partial log that could return. */

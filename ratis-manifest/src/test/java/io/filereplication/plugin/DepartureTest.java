@@ -336,6 +336,24 @@ class DepartureTest {
         assertThat(arrival).succeedsWithin(TIMEOUT);
     }
 
+    @Test
+    @Tag("slow")
+    void filesThatAnEarlierReleaseLeftBehindFollowTheirGroup() throws Exception {
+        Host from = new Host();
+        from.builder.followMembers(false);
+        Host to = new Host().start();
+        from.start().add(id, from);
+        from.put(id, "a");
+        move(from, to);
+        from.stopAndLeaveLogLikeRelease6();
+        from.builder.followMembers(true);
+
+        from.start();
+
+        to.awaitFile(id, "a");
+        from.awaitSetAside();
+    }
+
     private void move(Host from, Host to) throws IOException {
         to.add(id);
         setVoters(List.of(from, to), from, to);
