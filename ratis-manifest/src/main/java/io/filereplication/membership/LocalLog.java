@@ -134,6 +134,12 @@ final class LocalLog {
         return log.getLastCommittedIndex();
     }
 
+    /** {@link DivisionInfo} has the same index, but throws for a moment after Ratis has set the first role. */
+    private long appliedIndex() {
+        TermIndex applied = division.getStateMachine().getLastAppliedTermIndex();
+        return applied == null ? RaftLog.INVALID_LOG_INDEX : applied.getIndex();
+    }
+
     long configurationIndex() {
         return division.getRaftConf().getLogEntryIndex();
     }
@@ -154,8 +160,7 @@ final class LocalLog {
         // Ratis adopts a configuration under this lock, so it writes no newer one meanwhile.
         synchronized (division) {
             long index = configurationIndex();
-            LogEntryProto entry =
-                    index <= division.getInfo().getLastAppliedIndex() && log.isOpened() ? log.get(index) : null;
+            LogEntryProto entry = index <= appliedIndex() && log.isOpened() ? log.get(index) : null;
             if (entry == null || !entry.hasConfigurationEntry() || storedIndex(file) >= index) {
                 return false;
             }
@@ -231,7 +236,7 @@ final class LocalLog {
         RaftConfiguration configuration = division.getRaftConf();
         long index = configuration.getLogEntryIndex();
         // Ratis writes raft-meta.conf while it applies the entry.
-        boolean isStored = index <= division.getInfo().getLastAppliedIndex() && log.getTermIndex(index) != null;
+        boolean isStored = index <= appliedIndex() && log.getTermIndex(index) != null;
         return new LogPosition(
                 self,
                 history(),

@@ -502,7 +502,8 @@ final class ParticipationTest {
             case "getCurrentRole" -> RaftPeerRole.FOLLOWER;
             case "getLeaderId" -> hasLeader ? N2.getId() : null;
             case "isLeaderReady" -> isLeaderReady;
-            case "getLastAppliedIndex" -> lastIndex;
+            // As in Ratis, for a moment after the first role is set.
+            case "getLastAppliedIndex" -> throw new IllegalStateException("stateMachineUpdater is uninitialized");
             default -> false;
         });
         RaftConfiguration configuration = fake(RaftConfiguration.class, (method, arguments) -> switch (method) {
@@ -522,7 +523,10 @@ final class ParticipationTest {
             case "getRaftLog" -> log;
             case "getRaftConf" -> configuration;
             case "getRaftStorage" -> storage;
-            default -> constant(StateMachine.class, null);
+            default ->
+                fake(
+                        StateMachine.class,
+                        (name, none) -> name.equals("getLastAppliedTermIndex") ? entry(lastIndex) : null);
         });
     }
 
