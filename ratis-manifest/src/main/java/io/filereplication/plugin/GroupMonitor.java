@@ -15,6 +15,7 @@ import io.filereplication.time.Scheduler;
 import io.filereplication.view.ViewFollowers;
 import io.filereplication.workaround.AcceptLogFix;
 import io.filereplication.workaround.ListenerFix;
+import io.filereplication.workaround.RemovedLeaderFix;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -49,6 +50,7 @@ final class GroupMonitor {
     private final DiskProbe disks;
     private final @Nullable Following following;
     private final Scheduler polling;
+    private final RemovedLeaderFix removedLeader = new RemovedLeaderFix();
 
     /** {@code polling} has a worker for each poll, so that neither pulls nor a disk that hangs delay the verdicts. */
     GroupMonitor(
@@ -91,6 +93,7 @@ final class GroupMonitor {
     /** Takes neither the lock of Ratis's server nor that of its log, because a disk that hangs can hold both for ever. */
     private void poll(Set<Problem> logged) {
         try {
+            removedLeader.apply(context.division());
             RaftServer.Division division = context.running();
             health.update(sample(division));
             health.updateViews(views.lag());

@@ -11,7 +11,9 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.disk.Trees;
+import io.filereplication.manifest.LogEntries;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -21,10 +23,14 @@ import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -354,6 +360,42 @@ class DepartureTest {
         from.awaitSetAside();
     }
 
+    /** A leader that has removed itself holds its lock for an election timeout, and then closes the group. */
+    @Test
+    @Tag("slow")
+    void aWriteAtALeaderThatHasRemovedItselfDoesNotBlockTheServer() throws Exception {
+        Host from = new Host();
+        Host to = new Host().start();
+        from.start().add(id, from);
+        from.put(id, "a");
+        RaftServer raft = from.server.server();
+        RaftServer.Division files = raft.getDivision(GroupBeside.idOf(id));
+        var write = new FutureTask<>(() -> raft.submitClientRequestAsync(RaftClientRequest.newBuilder()
+                .setClientId(ClientId.randomId())
+                .setServerId(raft.getId())
+                .setGroupId(GroupBeside.idOf(id))
+                .setMessage(Message.valueOf(LogEntries.open(NodeId.of("n3"), UUID.randomUUID(), 0)))
+                .setType(RaftClientRequest.writeRequestType())
+                .build()));
+        to.add(id);
+        setVoters(List.of(from, to), from, to);
+        setVoters(List.of(from, to), to);
+        await().atMost(TIMEOUT).until(() -> hasRemovedItself(files) || to.leadsFiles());
+
+        new Thread(write).start();
+
+        await().atMost(TIMEOUT).until(write::isDone);
+        from.remove(id);
+        from.awaitSetAside();
+        from.add(RaftGroupId.randomId(), from);
+    }
+
+    private static boolean hasRemovedItself(RaftServer.Division leader) {
+        var members = leader.getRaftConf();
+        return members.getPeer(leader.getId()) == null
+                && leader.getRaftLog().getLastCommittedIndex() >= members.getLogEntryIndex();
+    }
+
     private void move(Host from, Host to) throws IOException {
         to.add(id);
         setVoters(List.of(from, to), from, to);
@@ -435,6 +477,10 @@ class DepartureTest {
             await().atMost(TIMEOUT).until(() -> server.files(group).get(FilePath.of(path)) != null);
             assertThat(server.files(group).awaitLocal(FilePath.of(path), TIMEOUT))
                     .succeedsWithin(TIMEOUT);
+        }
+
+        boolean leadsFiles() {
+            return server.group(id).parts().context.isLeader();
         }
 
         void awaitProblem(String part) {
