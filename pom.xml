@@ -786,7 +786,7 @@
       </properties>
     </profile>
     <profile>
-      <!-- mvn -B -ntp -Pcoverage verify: writes reports to target/site/jacoco and target/site/jacoco-it in each module. -->
+      <!-- mvn -B -ntp -Pcoverage verify: runs the tests of all modules, and writes one report to target/coverage. -->
       <id>coverage</id>
       <properties>
         <excludedGroups />
@@ -796,26 +796,18 @@
           <plugin>
             <groupId>org.jacoco</groupId>
             <artifactId>jacoco-maven-plugin</artifactId>
-            <configuration>
-              <propertyName>coverage.argLine</propertyName>
-              <excludes>
-                <exclude>io/filereplication/**/proto/**</exclude>
-              </excludes>
-            </configuration>
             <executions>
               <execution>
-                <id>unit</id>
+                <id>agent</id>
                 <goals>
                   <goal>prepare-agent</goal>
-                  <goal>report</goal>
                 </goals>
-              </execution>
-              <execution>
-                <id>integration</id>
-                <goals>
-                  <goal>prepare-agent-integration</goal>
-                  <goal>report-integration</goal>
-                </goals>
+                <configuration>
+                  <propertyName>coverage.argLine</propertyName>
+                  <includes>
+                    <include>io.filereplication.*</include>
+                  </includes>
+                </configuration>
               </execution>
             </executions>
           </plugin>

@@ -160,6 +160,33 @@
       </properties>
     </profile>
     <profile>
+      <!-- This module is built last, so it reports which code of the two libraries the tests of all modules have run. -->
+      <id>coverage</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.jacoco</groupId>
+            <artifactId>jacoco-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>report</id>
+                <goals>
+                  <goal>report-aggregate</goal>
+                </goals>
+                <configuration>
+                  <title>File replication</title>
+                  <outputDirectory>${project.basedir}/../target/coverage</outputDirectory>
+                  <excludes>
+                    <exclude>io/filereplication/**/proto/**</exclude>
+                  </excludes>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- mvn -B -ntp -q -Pdemo verify. docs/internals/campaigns.md has the commands for the campaigns, which use the same profile. -->
       <id>demo</id>
       <properties>
