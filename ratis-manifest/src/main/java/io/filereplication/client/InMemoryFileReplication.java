@@ -30,7 +30,7 @@ import io.filereplication.manifest.Outcome;
 import io.filereplication.manifest.Session;
 import io.filereplication.pull.Announcements;
 import io.filereplication.store.LocalFiles.Switched;
-import io.filereplication.store.Moves;
+import io.filereplication.store.MoveDetector;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Timeouts;
 import io.filereplication.view.ViewFollowers;
@@ -566,7 +566,7 @@ public class InMemoryFileReplication implements FileReplication {
         }
         List<FileEntry> left =
                 before.stream().filter(old -> former.containsKey(old.path())).toList();
-        Predicate<FileEntry> isMoved = Moves.among(
+        Predicate<FileEntry> isMoved = MoveDetector.among(
                 left,
                 after.stream()
                         .filter(entry -> !contents.containsKey(entry.path()))

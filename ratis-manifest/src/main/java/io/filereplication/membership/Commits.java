@@ -1,6 +1,6 @@
 package io.filereplication.membership;
 
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import io.filereplication.status.MemberLog;
 import io.filereplication.status.MemberLog.Commit;
 import java.io.IOException;
@@ -92,7 +92,8 @@ final class Commits {
                 return 0;
             }
             if (entry.hasStateMachineLogEntry()) {
-                return Records.crc(entry.getStateMachineLogEntry().getLogData().asReadOnlyByteBuffer());
+                return RecordCodec.crc(
+                        entry.getStateMachineLogEntry().getLogData().asReadOnlyByteBuffer());
             }
         }
         return 0;

@@ -74,7 +74,7 @@ public final class DigestStore {
                 return null;
             }
             ByteBuffer file = ByteBuffer.allocate(Math.toIntExact(length));
-            return Records.fill(in, file, 0) ? parse(file.array(), sha256, sizeBytes) : null;
+            return RecordCodec.fill(in, file, 0) ? parse(file.array(), sha256, sizeBytes) : null;
         }
     }
 
@@ -84,7 +84,7 @@ public final class DigestStore {
         boolean intact = file.getLong() == MAGIC
                 && file.getInt() == VERSION
                 && file.getLong() == sizeBytes
-                && file.getInt(end) == Records.crc(file.slice(0, end));
+                && file.getInt(end) == RecordCodec.crc(file.slice(0, end));
         if (!intact) {
             return null;
         }
@@ -130,7 +130,7 @@ public final class DigestStore {
         byte[] bytes = digests.toBytes();
         ByteBuffer file = ByteBuffer.allocate(HEADER_BYTES + bytes.length + Integer.BYTES);
         file.putLong(MAGIC).putInt(VERSION).putLong(digests.sizeBytes()).put(bytes);
-        file.putInt(Records.crc(file.slice(0, file.position()))).flip();
+        file.putInt(RecordCodec.crc(file.slice(0, file.position()))).flip();
         forget(digests.whole());
         String name = nameOf(digests.whole());
         try (Disk.Writer out = disk.write(name)) {

@@ -81,7 +81,7 @@ public final class LocalDisk implements Disk {
     private final FileIdentity identity;
     private final FileStore store;
     private final DirectoryLock lock;
-    private final LocalChecks.User user;
+    private final RootChecks.User user;
     private final @Nullable UnaryOperator<String> folding;
     private final String notDirectory;
     private final ReadAccess readers;
@@ -98,8 +98,8 @@ public final class LocalDisk implements Disk {
         this.identity = identity;
         this.store = Files.getFileStore(root);
         this.lock = lock;
-        this.folding = LocalChecks.names(place(Names.OWN), warnings);
-        this.user = LocalChecks.user(place(Names.OWN));
+        this.folding = RootChecks.names(place(Names.OWN), warnings);
+        this.user = RootChecks.user(place(Names.OWN));
         this.notDirectory = reasonBelow(place(LOCK));
         this.readers = readers;
         this.warnings = warnings;
@@ -120,11 +120,11 @@ public final class LocalDisk implements Disk {
             throws StorageException {
         DirectoryLock lock = null;
         try {
-            LocalChecks.platform(directory);
+            RootChecks.platform(directory);
             Files.createDirectories(directory);
             Path root = directory.toRealPath();
-            LocalChecks.longestPath(root);
-            LocalChecks.nameEncoding(System.getProperty("sun.jnu.encoding"));
+            RootChecks.longestPath(root);
+            RootChecks.nameEncoding(System.getProperty("sun.jnu.encoding"));
             FileIdentity identity = identityOf(root);
             Path own = root.resolve(Names.OWN);
             if (!Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS)) {

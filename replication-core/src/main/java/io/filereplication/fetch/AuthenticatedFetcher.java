@@ -46,7 +46,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private final Scheduler scheduler;
     private final String name;
     private final NodeLog log;
-    private final PeerNews news;
+    private final PeerFailureLog failureLog;
     /** True while a striped fetch has the wide window. One at a time has it, so that the memory does not grow with the workers. */
     private final AtomicBoolean hasWideWindow = new AtomicBoolean();
 
@@ -75,7 +75,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         this.log = NodeLog.of(credentials.self(), credentials.group(), scheduler);
         this.sessions = new PeerSessions(credentials, transport, config, random, log);
         this.name = log + ": fetcher";
-        this.news = new PeerNews(log, scheduler);
+        this.failureLog = new PeerFailureLog(log, scheduler);
     }
 
     @Override
@@ -85,7 +85,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         }
         List<FileReception> files =
                 items.stream().map(item -> new FileReception(peer, item)).toList();
-        Waiting waiting = new Waiting(
+        CancellableWait waiting = new CancellableWait(
                 scheduler,
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
         FetchRun run = new FetchRun(peer, files, null, this::leftOut, sessions, config, incoming, waiting);
@@ -120,7 +120,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /** Fetches one file from all peers of {@code stripes}. If no other peer is left, {@code peer} alone sends the rest afterwards. */
-    private void fetchStriped(NodeId peer, List<FileReception> file, Stripes stripes, Waiting waiting)
+    private void fetchStriped(NodeId peer, List<FileReception> file, Stripes stripes, CancellableWait waiting)
             throws FetchException, InterruptedException {
         boolean isWide = hasWideWindow.compareAndSet(false, true);
         try {
@@ -162,15 +162,15 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         }
         if (failedAuthentication != null) {
             health.failedAuthentication(peer);
-            news.proofFailed(peer, String.valueOf(failedAuthentication.getMessage()));
+            failureLog.proofFailed(peer, String.valueOf(failedAuthentication.getMessage()));
         } else if (failed != null) {
             health.failed(peer);
-            news.unreachable(peer, String.valueOf(failed.getMessage()));
+            failureLog.unreachable(peer, String.valueOf(failed.getMessage()));
         } else if (busy) {
             health.wasBusy(peer);
         } else if (responded) {
             health.responded(peer);
-            news.responded(peer);
+            failureLog.responded(peer);
         }
     }
 
@@ -188,7 +188,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     @Override
     public boolean sends(NodeId peer, FileEntry entry, long offset, long length, BooleanSupplier cancelled)
             throws InterruptedException {
-        Waiting waiting = new Waiting(scheduler, () -> closed || cancelled.getAsBoolean());
+        CancellableWait waiting = new CancellableWait(scheduler, () -> closed || cancelled.getAsBoolean());
         try {
             ClientSession session = sessions.session(peer, waiting.atMost(peer, config.silenceLimit()));
             ClientSession.Request request = session.request(List.of(WantedRange.of(entry, offset, length)));
@@ -207,7 +207,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /** Reads a response without using its bytes. Returns false if it is a rejection, falls silent, or is not complete within the progress timeout. */
-    private boolean drop(NodeId peer, Exchange exchange, Waiting waiting)
+    private boolean drop(NodeId peer, Exchange exchange, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
         long until = waiting.nanoTime() + config.progressTimeout().toNanos();
         while (!exchange.isOver()) {
@@ -255,11 +255,11 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
      * The peer need not be a member.
      */
     public void prove(NodeId peer) throws FetchException, InterruptedException {
-        sessions.session(peer, new Waiting(scheduler, () -> closed));
+        sessions.session(peer, new CancellableWait(scheduler, () -> closed));
     }
 
     private static FetchException rejected(NodeId peer, String what, ResponseMessage reply) {
-        return Failures.rejected(peer, what, reply instanceof ResponseMessage.AllRejected all ? all.code() : null);
+        return FetchFailures.rejected(peer, what, reply instanceof ResponseMessage.AllRejected all ? all.code() : null);
     }
 
     /** Sends a request whose response is a single message. Records an unreachable peer in {@link PeerHealth} and the log. */
@@ -267,13 +267,13 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             throws FetchException, InterruptedException {
         try {
             ResponseMessage reply = call(peer, made);
-            news.responded(peer);
+            failureLog.responded(peer);
             return reply;
         } catch (FetchException e) {
             if (e.kind() == FetchException.Kind.UNREACHABLE) {
                 health.failed(peer);
                 if (!closed) {
-                    news.unreachable(peer, String.valueOf(e.getMessage()));
+                    failureLog.unreachable(peer, String.valueOf(e.getMessage()));
                 }
             }
             throw e;
@@ -283,7 +283,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     /** Sends one request, and returns the first message of its response. */
     private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> made)
             throws FetchException, InterruptedException {
-        Waiting waiting = new Waiting(scheduler, () -> closed);
+        CancellableWait waiting = new CancellableWait(scheduler, () -> closed);
         try {
             try {
                 return call(peer, made, waiting);
@@ -295,11 +295,12 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
                 return call(peer, made, waiting);
             }
         } catch (WireException e) {
-            throw Failures.broken(peer, e);
+            throw FetchFailures.broken(peer, e);
         }
     }
 
-    private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> made, Waiting waiting)
+    private ResponseMessage call(
+            NodeId peer, Function<ClientSession, ClientSession.Request> made, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
         ClientSession session = sessions.session(peer, waiting);
         try (Exchange exchange = sessions.send(peer, session, made.apply(session), Lane.SMALL)) {

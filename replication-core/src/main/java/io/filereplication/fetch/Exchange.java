@@ -48,7 +48,8 @@ final class Exchange implements AutoCloseable {
      * valid until the next call.
      */
     @Nullable
-    ResponseMessage next(Waiting waiting, long nanos) throws FetchException, WireException, InterruptedException {
+    ResponseMessage next(CancellableWait waiting, long nanos)
+            throws FetchException, WireException, InterruptedException {
         try {
             if (!isWithinPacket()) {
                 release();

@@ -51,7 +51,7 @@ final class FetchRun {
     private final PeerSessions sessions;
     private final FetchConfig config;
     private final BandwidthLimits<NodeId> incoming;
-    private final Waiting waiting;
+    private final CancellableWait waiting;
     private final List<FileReception> files;
     private final RangePlan plan;
     private final @Nullable Stripes stripes;
@@ -67,7 +67,7 @@ final class FetchRun {
         final NodeId peer;
         final RangePlan.Step step;
         /** Limits a striped run's wait for the session. The window stands still meanwhile, so a silent peer gets little time. */
-        final Waiting forSession;
+        final CancellableWait forSession;
         /** Authentic messages that are not handled yet. */
         final Deque<ResponseMessage> arrived = new ArrayDeque<>();
         /** Null until the request is sent. */
@@ -128,7 +128,7 @@ final class FetchRun {
             PeerSessions sessions,
             FetchConfig config,
             BandwidthLimits<NodeId> incoming,
-            Waiting waiting) {
+            CancellableWait waiting) {
         this.firstPeer = peer;
         this.files = files;
         this.stripes = stripes;
@@ -396,7 +396,7 @@ final class FetchRun {
     /** A peer that rejects the session has probably restarted, which is no failure of authentication. */
     private void onBroken(Request request, WireException e) throws FetchException {
         if (e.kind() != WireException.Kind.SESSION_REJECTED || ++request.rejectedSessions > MAX_REJECTED_SESSIONS) {
-            fail(request.peer, Failures.broken(request.peer, e));
+            fail(request.peer, FetchFailures.broken(request.peer, e));
         } else if (stripes != null) {
             leaveOut(stripes, request.peer, Absence.BRIEF);
         } else {
@@ -410,7 +410,7 @@ final class FetchRun {
         boolean mayRetry =
                 stripes == null && code == RefusalCode.BUSY && files.stream().anyMatch(file -> file.received() > 0);
         if (!mayRetry || ++request.busyRejections > MAX_BUSY_RETRIES) {
-            throw Failures.rejected(request.peer, "the request", code);
+            throw FetchFailures.rejected(request.peer, "the request", code);
         }
         request.close();
         if (request.busyRejections > 1) {
@@ -420,7 +420,7 @@ final class FetchRun {
 
     private static FetchException failure(Request request, ResponseMessage.Rejected rejected) {
         FileReception file = request.step.files().get(rejected.item());
-        return Failures.rejected(request.peer, file.entry().version(), rejected.code());
+        return FetchFailures.rejected(request.peer, file.entry().version(), rejected.code());
     }
 
     private void fail(NodeId peer, FetchException reason) throws FetchException {

@@ -70,7 +70,7 @@ final class PeerSessions {
     }
 
     /** Returns the session with {@code server}, and opens or renews it if necessary. Blocks at most for the connect and acknowledgement timeouts. */
-    ClientSession session(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
+    ClientSession session(NodeId server, CancellableWait waiting) throws FetchException, InterruptedException {
         while (true) {
             ClientSession session = poll(server, waiting, config.acknowledgementTimeout(), false);
             if (session != null) {
@@ -84,12 +84,13 @@ final class PeerSessions {
      * again or call {@link #abandon}. Meanwhile any worker may complete the handshake, so a caller that waits for its disk delays no other.
      */
     @Nullable
-    ClientSession poll(NodeId server, Waiting waiting, Duration timeout) throws FetchException, InterruptedException {
+    ClientSession poll(NodeId server, CancellableWait waiting, Duration timeout)
+            throws FetchException, InterruptedException {
         return poll(server, waiting, timeout, true);
     }
 
     /** Without {@code joinsRenewal}, the caller uses the old session while another worker polls its renewal. */
-    private @Nullable ClientSession poll(NodeId server, Waiting waiting, Duration timeout, boolean joinsRenewal)
+    private @Nullable ClientSession poll(NodeId server, CancellableWait waiting, Duration timeout, boolean joinsRenewal)
             throws FetchException, InterruptedException {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         Hello hello;
@@ -215,7 +216,7 @@ final class PeerSessions {
      * session if that is still usable.
      */
     private @Nullable ClientSession open(
-            NodeId server, Peer peer, @Nullable Hello sent, Waiting waiting, Duration timeout)
+            NodeId server, Peer peer, @Nullable Hello sent, CancellableWait waiting, Duration timeout)
             throws FetchException, InterruptedException {
         Hello hello = sent;
         ClientSession opened = null;
@@ -279,7 +280,7 @@ final class PeerSessions {
     /** A handshake in flight, and the time at which it times out. */
     private record Hello(ClientHandshake handshake, PeerTransport.Response response, long deadlineNanos) {}
 
-    private Hello sayHello(NodeId server, Waiting waiting) throws FetchException, InterruptedException {
+    private Hello sayHello(NodeId server, CancellableWait waiting) throws FetchException, InterruptedException {
         ClientHandshake handshake = new ClientHandshake(credentials, server, random);
         PeerTransport.Response response =
                 transport.send(server, Lane.SMALL, handshake.hello(), config.connectTimeout());
@@ -290,7 +291,7 @@ final class PeerSessions {
     }
 
     /** Returns null if the response has not arrived within {@code timeout}. */
-    private @Nullable ClientSession complete(NodeId server, Hello hello, Waiting waiting, Duration timeout)
+    private @Nullable ClientSession complete(NodeId server, Hello hello, CancellableWait waiting, Duration timeout)
             throws FetchException, InterruptedException {
         long nanos = Math.min(timeout.toNanos(), hello.deadlineNanos() - waiting.nanoTime());
         try (PeerTransport.Packet packet = nanos > 0
@@ -301,7 +302,7 @@ final class PeerSessions {
             }
         } catch (WireException e) {
             reject(hello.response(), e);
-            throw Failures.broken(server, e);
+            throw FetchFailures.broken(server, e);
         }
         if (waiting.nanoTime() - hello.deadlineNanos() >= 0) {
             throw new SilentPeerException(

@@ -13,7 +13,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Drives the scan that the {@link ScanSchedule} calls for: has a worker run one step of a {@link ScanPass} at a time, and passes its findings to
- * {@link Pulls} and {@link Removals}. A scan occupies no thread while the queue is full. Only the {@link Owner} uses this class.
+ * {@link Pulls} and {@link RemovalQueue}. A scan occupies no thread while the queue is full. Only the {@link Owner} uses this class.
  */
 final class CatchUpScan {
     private static final Logger LOG = LoggerFactory.getLogger(CatchUpScan.class);
@@ -25,7 +25,7 @@ final class CatchUpScan {
     private final ScanSchedule schedule;
     private final Readiness readiness;
     private final Pulls pulls;
-    private final Removals removals;
+    private final RemovalQueue removals;
     private final Owner.Slot slot;
 
     /** The running scan; null if there is none. The worker has it while the slot is busy. */
@@ -41,7 +41,7 @@ final class CatchUpScan {
     private long enqueued;
     private long spentNanos;
 
-    CatchUpScan(PullParts parts, ScanSchedule schedule, Readiness readiness, Pulls pulls, Removals removals) {
+    CatchUpScan(PullParts parts, ScanSchedule schedule, Readiness readiness, Pulls pulls, RemovalQueue removals) {
         this.parts = parts;
         this.owner = parts.owner();
         this.schedule = schedule;

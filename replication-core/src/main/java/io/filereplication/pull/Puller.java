@@ -80,7 +80,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     // Each of these uses only those above it.
     private final Readiness readiness;
     private final ScanSchedule scans;
-    private final Removals removals;
+    private final RemovalQueue removals;
     final Pulls pulls;
     private final HoldRequests holds;
     private final CatchUpScan scan;
@@ -115,7 +115,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 new LocalWaiters(scheduler::executeSoon));
         readiness = new Readiness(parts, announcements);
         scans = new ScanSchedule(parts);
-        removals = new Removals(parts, scans);
+        removals = new RemovalQueue(parts, scans);
         pulls = new Pulls(parts, readiness, removals, scans);
         holds = new HoldRequests(parts, pulls);
         scan = new CatchUpScan(parts, scans, readiness, pulls, removals);

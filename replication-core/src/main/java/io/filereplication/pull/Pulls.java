@@ -80,7 +80,7 @@ final class Pulls {
     private final Counters counters;
     private final PendingChanges changes;
     private final Readiness readiness;
-    private final Removals removals;
+    private final RemovalQueue removals;
     private final ScanSchedule scans;
     private final MemberWatch members;
     final Prefetches prefetches;
@@ -116,7 +116,7 @@ final class Pulls {
         PULLING
     }
 
-    Pulls(PullParts parts, Readiness readiness, Removals removals, ScanSchedule scans) {
+    Pulls(PullParts parts, Readiness readiness, RemovalQueue removals, ScanSchedule scans) {
         this.parts = parts;
         this.config = parts.config();
         this.files = parts.files();

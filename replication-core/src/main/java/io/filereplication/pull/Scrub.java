@@ -38,7 +38,7 @@ final class Scrub {
     private final Owner owner;
     private final PullParts parts;
     private final Pulls pulls;
-    private final Removals removals;
+    private final RemovalQueue removals;
 
     // Each step starts the next one, so one worker at a time uses these fields.
     private boolean planned;
@@ -47,7 +47,7 @@ final class Scrub {
     private @Nullable FilePath cursor;
     private long savedNanos;
 
-    Scrub(PullParts parts, Pulls pulls, Removals removals) {
+    Scrub(PullParts parts, Pulls pulls, RemovalQueue removals) {
         this.parts = parts;
         this.config = parts.config();
         this.files = parts.files();

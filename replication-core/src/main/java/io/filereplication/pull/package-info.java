@@ -6,7 +6,7 @@
  *
  * <pre>
  *   any thread       Puller, HoldRequests, PinnedFiles           post events
- *   the Owner        Pulls (Pull, PullQueue), Removals,          change state, and never block
+ *   the Owner        Pulls (Pull, PullQueue), RemovalQueue,      change state, and never block
  *                    ScanSchedule, CatchUpScan, Readiness
  *   workers          PullWorker (PullAttempt, Relaying),         get a value, do I/O, post a value back
  *                    PublishWorker, ScanPass, Scrub

@@ -36,7 +36,7 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>{@link #forget} leads from each state to {@code Idle}. A {@link #need} for a newer snapshot than the chosen one leads back to {@code
- * Requesting}; a running choice ends first. If a member dies, the {@link Attempt} continues with the next one, and fails when none is left. Files that
+ * Requesting}; a running choice ends first. If a member dies, the {@link DownloadAttempt} continues with the next one, and fails when none is left. Files that
  * have arrived count for each later attempt. Each request renews a {@link Lease} of 30 s, so that the members retain the chosen snapshot and their
  * logs after it. A lease that is not renewed expires.
  *
@@ -45,7 +45,7 @@ import org.slf4j.LoggerFactory;
  */
 public final class SnapshotDownload {
     /** The largest useful number of workers: one more is the owner, and one syncs large files while they arrive. */
-    public static final int WORKERS = Attempt.EXCHANGES + OfferRequests.MAX_PARALLEL + 2;
+    public static final int WORKERS = DownloadAttempt.EXCHANGES + OfferRequests.MAX_PARALLEL + 2;
 
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotDownload.class);
 
@@ -89,7 +89,7 @@ public final class SnapshotDownload {
     /** The part of the owner's state that other threads read. */
     private record Summary(
             State state,
-            @Nullable Attempt chosen,
+            @Nullable DownloadAttempt chosen,
             double bytesPerSecond,
             @Nullable String problem) {}
 
@@ -116,7 +116,7 @@ public final class SnapshotDownload {
     /** The smallest useful index. */
     private long leastIndex;
     /** The last attempt. Its snapshot stays leased during the pause and the choice that follow a failure. */
-    private @Nullable Attempt chosen;
+    private @Nullable DownloadAttempt chosen;
 
     private double bytesPerSecond;
     private int failures;
@@ -299,7 +299,7 @@ public final class SnapshotDownload {
     /** How far the download is. */
     public Progress progress() {
         Summary now = summary;
-        Attempt attempt = now.chosen();
+        DownloadAttempt attempt = now.chosen();
         if (attempt == null) {
             return new Progress(null, null, 0, 0, null, now.problem());
         }
@@ -365,7 +365,7 @@ public final class SnapshotDownload {
             order();
         } else {
             enter(new Choosing());
-            runJob(() -> Attempt.best(useful, parts, requests::offers), this::fetch);
+            runJob(() -> DownloadAttempt.best(useful, parts, requests::offers), this::fetch);
         }
     }
 
@@ -398,7 +398,7 @@ public final class SnapshotDownload {
             return;
         }
         Fetching fetching = new Fetching(scheduler.nanoTime());
-        Attempt attempt = new Attempt(
+        DownloadAttempt attempt = new DownloadAttempt(
                 offer,
                 parts,
                 requests::offers,
@@ -412,7 +412,7 @@ public final class SnapshotDownload {
         runJob(() -> attempt.run(copies, parts.target()), failure -> onFetched(fetching, attempt, failure));
     }
 
-    private void onFetched(Fetching fetching, Attempt attempt, Optional<String> failure) {
+    private void onFetched(Fetching fetching, DownloadAttempt attempt, Optional<String> failure) {
         if (failure.isPresent()) {
             failures = attempt.receivedBytes() > 0 ? 0 : failures;
             pause(failure.get());
@@ -469,7 +469,7 @@ public final class SnapshotDownload {
     }
 
     /** Renews the lease and measures the speed, for as long as this attempt is the chosen one. */
-    private void renewLater(Attempt attempt, int renewal) {
+    private void renewLater(DownloadAttempt attempt, int renewal) {
         long bytesBefore = attempt.receivedBytes();
         owner.executeAfter(RENEWAL_INTERVAL, () -> {
             boolean isReady = state instanceof Ready;

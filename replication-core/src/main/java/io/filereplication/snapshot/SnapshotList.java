@@ -3,7 +3,7 @@ package io.filereplication.snapshot;
 import io.filereplication.Sha256;
 import io.filereplication.SnapshotId;
 import io.filereplication.StorageException;
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
@@ -124,7 +124,7 @@ record SnapshotList(SnapshotId id, List<SnapshotFile> files) {
     }
 
     byte[] toBytes() throws StorageException {
-        Records.Output out = new Records.Output();
+        RecordCodec.Output out = new RecordCodec.Output();
         out.number(MAGIC, Long.BYTES);
         out.number(VERSION, Integer.BYTES);
         out.number(id.term(), Long.BYTES);
@@ -138,7 +138,7 @@ record SnapshotList(SnapshotId id, List<SnapshotFile> files) {
             out.number(md5 == null ? 0 : 1, 1);
             out.writeBytes(HexFormat.of().parseHex(md5 == null ? "" : md5));
         }
-        out.number(Records.crc(ByteBuffer.wrap(out.toByteArray())), Integer.BYTES);
+        out.number(RecordCodec.crc(ByteBuffer.wrap(out.toByteArray())), Integer.BYTES);
         if (out.size() > MAX_BYTES) {
             throw new StorageException("Snapshot " + id + " cannot be sent: the list of its " + files.size()
                     + " files is longer than " + MAX_BYTES + " bytes");
@@ -150,7 +150,7 @@ record SnapshotList(SnapshotId id, List<SnapshotFile> files) {
     static SnapshotList parse(byte[] bytes) throws StorageException {
         int end = bytes.length - Integer.BYTES;
         ByteBuffer in = ByteBuffer.wrap(bytes);
-        if (end < HEADER_BYTES || in.getInt(end) != Records.crc(in.slice(0, end)) || in.getLong() != MAGIC) {
+        if (end < HEADER_BYTES || in.getInt(end) != RecordCodec.crc(in.slice(0, end)) || in.getLong() != MAGIC) {
             throw new StorageException("A list of a snapshot's files is damaged");
         }
         int version = in.getInt();

@@ -15,7 +15,7 @@ import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
@@ -241,7 +241,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
                 throw new StorageException("The list " + list + " is missing or too long");
             }
             ByteBuffer all = ByteBuffer.allocate((int) in.stamp().sizeBytes());
-            if (!Records.fill(in, all, 0)) {
+            if (!RecordCodec.fill(in, all, 0)) {
                 throw new StorageException("The list " + list + " was truncated");
             }
             return all.array();

@@ -10,7 +10,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.JournalRecord.Part;
@@ -263,9 +263,9 @@ final class Journal implements AutoCloseable {
 
     private boolean hasHeader(Disk.Reader in) throws StorageException {
         ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
-        if (!Records.fill(in, header, 0)
+        if (!RecordCodec.fill(in, header, 0)
                 || header.flip().getLong() != MAGIC
-                || Records.crc(header.slice(0, CRC_AT)) != header.getInt(CRC_AT)) {
+                || RecordCodec.crc(header.slice(0, CRC_AT)) != header.getInt(CRC_AT)) {
             return false;
         }
         int version = header.getInt();
@@ -282,25 +282,25 @@ final class Journal implements AutoCloseable {
     }
 
     private boolean readRecords(Disk.Reader in) throws StorageException {
-        Records.Origins origins = new Records.Origins();
+        RecordCodec.Origins origins = new RecordCodec.Origins();
         boolean complete = false;
         end = HEADER_BYTES;
         ByteBuffer window = ByteBuffer.allocate(READ_BYTES).limit(0);
         while (true) {
-            window = window(in, window, Records.FRAME_BYTES);
-            if (window.remaining() < Records.FRAME_BYTES) {
+            window = window(in, window, RecordCodec.FRAME_BYTES);
+            if (window.remaining() < RecordCodec.FRAME_BYTES) {
                 return complete;
             }
             int length = window.getInt(window.position());
             if (length <= 0 || length > MAX_RECORD_BYTES) {
                 return complete;
             }
-            window = window(in, window, Records.FRAME_BYTES + length);
-            if (window.remaining() < Records.FRAME_BYTES + length) {
+            window = window(in, window, RecordCodec.FRAME_BYTES + length);
+            if (window.remaining() < RecordCodec.FRAME_BYTES + length) {
                 return complete;
             }
-            ByteBuffer payload = window.slice(window.position() + Records.FRAME_BYTES, length);
-            if (Records.crc(payload.duplicate()) != window.getInt(window.position() + Integer.BYTES)) {
+            ByteBuffer payload = window.slice(window.position() + RecordCodec.FRAME_BYTES, length);
+            if (RecordCodec.crc(payload.duplicate()) != window.getInt(window.position() + Integer.BYTES)) {
                 return complete;
             }
             JournalRecord record = parse(payload, origins);
@@ -309,8 +309,8 @@ final class Journal implements AutoCloseable {
             }
             readRemoved(record);
             apply(record);
-            end += Records.FRAME_BYTES + length;
-            window.position(window.position() + Records.FRAME_BYTES + length);
+            end += RecordCodec.FRAME_BYTES + length;
+            window.position(window.position() + RecordCodec.FRAME_BYTES + length);
             if (record.part() == Part.END_OF_BEGINNING) {
                 complete = true;
                 beginning = end;
@@ -320,7 +320,7 @@ final class Journal implements AutoCloseable {
     }
 
     /** The checksum was valid, so a record that cannot be parsed comes from a newer build and is not corrupt. */
-    private static JournalRecord parse(ByteBuffer payload, Records.Origins origins) throws StorageException {
+    private static JournalRecord parse(ByteBuffer payload, RecordCodec.Origins origins) throws StorageException {
         try {
             return JournalRecord.parse(payload, origins);
         } catch (RuntimeException e) {
@@ -369,7 +369,7 @@ final class Journal implements AutoCloseable {
                 old.add(before.entry());
             }
         }
-        Predicate<FileEntry> isMoved = Moves.among(
+        Predicate<FileEntry> isMoved = MoveDetector.among(
                 old, record.given().stream().map(PublishedFile::entry).toList());
         Instant at = Instant.ofEpochMilli(record.atMillis());
         return old.stream()
@@ -430,7 +430,7 @@ final class Journal implements AutoCloseable {
         try (Disk.Reader in = Objects.requireNonNull(disk.read(nameOf(number)))) {
             for (long at = beginning; at < allocated; at += chunk.limit()) {
                 chunk.clear().limit((int) Math.min(chunk.capacity(), allocated - at));
-                Records.fill(in, chunk, at);
+                RecordCodec.fill(in, chunk, at);
                 int used = (int) Math.max(0, Math.min(chunk.limit(), end - at));
                 Arrays.fill(chunk.array(), used, chunk.limit(), (byte) 0);
                 put(chunk.rewind(), at);
@@ -636,7 +636,7 @@ final class Journal implements AutoCloseable {
     void write(JournalRecord record) throws StorageException {
         renewIfDue();
         List<Removed> late = unwritten.isEmpty() ? List.of() : List.copyOf(unwritten.values());
-        ByteBuffer frame = Records.frame(record.with(late).toBytes());
+        ByteBuffer frame = RecordCodec.frame(record.with(late).toBytes());
         int length = frame.remaining();
         preallocate(length, record.given().isEmpty() ? 0 : RESERVE_BYTES);
         put(frame, end);
@@ -823,7 +823,7 @@ final class Journal implements AutoCloseable {
         header.putLong(MAGIC).putInt(VERSION);
         header.putLong(group.value().getMostSignificantBits())
                 .putLong(group.value().getLeastSignificantBits())
-                .putInt(Records.crc(header.slice(0, CRC_AT)));
+                .putInt(RecordCodec.crc(header.slice(0, CRC_AT)));
         next.write(header.flip(), 0);
         List<PublishedFile> files = new ArrayList<>(FILES_AT_A_TIME);
         for (PublishedFile file : published.values()) {
@@ -848,7 +848,7 @@ final class Journal implements AutoCloseable {
     private void restate(Disk.Writer next, Part part, List<PublishedFile> files, List<DeletedFile> gone)
             throws StorageException {
         Map<Note, String> texts = part == Part.END_OF_BEGINNING ? notes : Map.of();
-        ByteBuffer frame = Records.frame(
+        ByteBuffer frame = RecordCodec.frame(
                 new JournalRecord(part, distrustMillis, appliedIndex, files, List.of(), gone, texts).toBytes());
         next.write(frame, next.length());
     }

@@ -4,9 +4,9 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.disk.FileStamp;
-import io.filereplication.disk.Records;
-import io.filereplication.disk.Records.Origins;
-import io.filereplication.disk.Records.Output;
+import io.filereplication.disk.RecordCodec;
+import io.filereplication.disk.RecordCodec.Origins;
+import io.filereplication.disk.RecordCodec.Output;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.EnumMap;
@@ -26,7 +26,7 @@ import java.util.Map;
  *   notes               count (1 byte), then for each: number (1), length (4), UTF-8
  * </pre>
  *
- * <p>{@link Records} has the format of entries. A build that adds something raises {@link Journal#VERSION}, and writes it only when its log format is
+ * <p>{@link RecordCodec} has the format of entries. A build that adds something raises {@link Journal#VERSION}, and writes it only when its log format is
  * enabled. An older build rejects the journal and changes nothing.
  *
  * @param part the part of the journal that contains the record
@@ -113,7 +113,7 @@ record JournalRecord(
         long appliedIndex = in.getLong();
         List<PublishedFile> given = new ArrayList<>();
         for (int left = in.getInt(); left > 0; left--) {
-            FileEntry entry = Records.entry(in, origins);
+            FileEntry entry = RecordCodec.entry(in, origins);
             long modifiedNanos = in.getLong();
             long inode = in.getLong();
             boolean doubted = inode < 0;
@@ -122,13 +122,13 @@ record JournalRecord(
         }
         List<FilePath> taken = new ArrayList<>();
         for (int left = in.getInt(); left > 0; left--) {
-            taken.add(Records.path(in));
+            taken.add(RecordCodec.path(in));
         }
-        List<DeletedFile> deleted = Records.deleted(in, origins);
+        List<DeletedFile> deleted = RecordCodec.deleted(in, origins);
         Map<Note, String> notes = new EnumMap<>(Note.class);
         for (int left = in.get(); left > 0; left--) {
             Note note = NOTES.get(in.get());
-            notes.put(note, Records.text(in, in.getInt()));
+            notes.put(note, RecordCodec.text(in, in.getInt()));
         }
         if (in.hasRemaining()) {
             throw new IllegalArgumentException("The record has " + in.remaining() + " unknown bytes");

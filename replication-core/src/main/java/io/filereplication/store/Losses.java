@@ -19,7 +19,7 @@ import java.util.stream.Stream;
 
 /**
  * Decides which files a user has lost, and so belong into the {@link Trash}. <b>Only the log says what is lost:</b> each deleted or replaced
- * entry is lost, unless the same change has {@linkplain Moves moved} it. It does not matter whether this node has published the file, or in
+ * entry is lost, unless the same change has {@linkplain MoveDetector moved} it. It does not matter whether this node has published the file, or in
  * which switches.
  *
  * <p>The decision is a claim in the file's {@link Kept} record, and the {@link Journal} makes it durable. A snapshot announces no changes, so the
@@ -89,7 +89,7 @@ final class Losses {
         // A kept file may be newer than a replayed entry: a failed put can bring the bytes of a version that was
         // destroyed.
         boolean isJournaled = isReplaying && manifest.appliedIndex() < journaledIndex && journal.trusts(manifest);
-        Predicate<FileEntry> isMoved = Moves.among(old, puts);
+        Predicate<FileEntry> isMoved = MoveDetector.among(old, puts);
         List<Kept> unpublished = new ArrayList<>();
         long atMillis = host.clock().millis();
         for (FileEntry entry : old) {
@@ -127,7 +127,8 @@ final class Losses {
 
     /** See {@link LocalFiles#compared}. */
     void compared(List<FileEntry> old, List<FileEntry> arrived) {
-        for (FileEntry moved : old.stream().filter(Moves.among(old, arrived)).toList()) {
+        for (FileEntry moved :
+                old.stream().filter(MoveDetector.among(old, arrived)).toList()) {
             kept.update(Names.of(moved), file -> file.hasRemovalOf(moved) ? file : file.removed(removed(moved, false)));
         }
     }

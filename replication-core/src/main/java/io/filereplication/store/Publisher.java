@@ -48,7 +48,7 @@ final class Publisher {
     private final Journal journal;
     private final KeptFiles kept;
     private final ForeignFiles foreign;
-    private final Contents contents;
+    private final ContentInspector contents;
     private final Reuse reuse;
     private final Leftovers leftovers;
     private final ChangedAttributes attributes;
@@ -57,7 +57,12 @@ final class Publisher {
     /** The last failure to remove the file of a path. */
     private final Map<FilePath, String> undeleted = new ConcurrentHashMap<>();
 
-    Publisher(StoreParts parts, Contents contents, Reuse reuse, Leftovers leftovers, ChangedAttributes attributes) {
+    Publisher(
+            StoreParts parts,
+            ContentInspector contents,
+            Reuse reuse,
+            Leftovers leftovers,
+            ChangedAttributes attributes) {
         this.parts = parts;
         this.wanted = parts.host().wanted();
         this.disk = parts.disk();

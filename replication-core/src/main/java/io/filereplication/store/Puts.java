@@ -49,7 +49,7 @@ final class Puts {
     private final ForeignFiles foreign;
     private final FileHasher hasher;
     private final NodeLog log;
-    private final Contents contents;
+    private final ContentInspector contents;
     private final Reuse reuse;
     private final AtomicInteger puts = new AtomicInteger();
     private final AtomicLong nextPut = new AtomicLong();
@@ -59,7 +59,7 @@ final class Puts {
     private final Map<Sha256, Arrival> uploads = new ConcurrentHashMap<>();
 
     /** @param maxPuts maximum number of concurrent puts */
-    Puts(StoreParts parts, Contents contents, Reuse reuse, int maxPuts) {
+    Puts(StoreParts parts, ContentInspector contents, Reuse reuse, int maxPuts) {
         this.parts = parts;
         this.maxPuts = maxPuts;
         this.disk = parts.disk();
@@ -294,7 +294,7 @@ final class Puts {
                 FileStamp stamp = out.sync();
                 out.close();
                 // If the path has a damaged file of this content, its pull publishes these bytes instead.
-                var unused = contents.rehashPublished(path, sha256(), Contents.NO_PROGRESS);
+                var unused = contents.rehashPublished(path, sha256(), ContentInspector.NO_PROGRESS);
                 parts.saveDigests(content);
                 Kept file = reuse.keepVerified(name, keptName, path, stamp);
                 synced = new Durable(file, path, sha256(), sizeBytes());
@@ -470,7 +470,7 @@ final class Puts {
             } catch (StorageException e) {
                 fail(e);
             } catch (InterruptedException e) {
-                fail(Contents.interrupted("Keeping " + path, e));
+                fail(ContentInspector.interrupted("Keeping " + path, e));
             }
         }
 

@@ -46,7 +46,7 @@ final class Receiver {
     private final Scheduler scheduler;
     private final Disk disk;
     private final KeptFiles kept;
-    private final Contents contents;
+    private final ContentInspector contents;
     private final Reuse reuse;
     private final PartialFiles partials;
     /** The open partial files, by name. */
@@ -54,7 +54,7 @@ final class Receiver {
     /** The time of the first failure of each name, the oldest first. Guarded by this. */
     private final Map<String, Long> failedRelays = new LinkedHashMap<>();
 
-    Receiver(StoreParts parts, Contents contents, Reuse reuse) {
+    Receiver(StoreParts parts, ContentInspector contents, Reuse reuse) {
         this.parts = parts;
         this.self = parts.host().self();
         this.scheduler = parts.host().scheduler();
@@ -171,7 +171,8 @@ final class Receiver {
             boolean isLink = found.isVerified() && parts.journal().hasInode(entry.sha256(), found.inode());
             PrefixDigests content = isLink || found.isVerifiedFor(entry, self)
                     ? contents.digestsOf(found, entry.path(), entry.sha256())
-                    : contents.hash(found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, Contents.NO_PROGRESS);
+                    : contents.hash(
+                            found, entry.path(), entry.sha256(), Kept.Trust.VERIFIED, ContentInspector.NO_PROGRESS);
             if (content != null && reuse.separate(entry, found)) {
                 copy = new KeptCopy(entry, found, content);
             }

@@ -12,7 +12,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.store.Kept.Sharing;
 import io.filereplication.store.Kept.Trust;
@@ -75,7 +75,7 @@ final class Reuse {
     private final Disk disk;
     private final Journal journal;
     private final KeptFiles kept;
-    private final Contents contents;
+    private final ContentInspector contents;
     /** Held while a kept file claims an inode. */
     private final Lock claiming;
     /** The names in {@code kept/} of the recipes that this node holds, by their path. Guarded by itself. */
@@ -84,7 +84,7 @@ final class Reuse {
     /** The inodes of kept files that an earlier process may have linked from a path that the journal does not know. */
     private volatile Set<Long> unexplained = Set.of();
 
-    Reuse(StoreParts parts, Contents contents) {
+    Reuse(StoreParts parts, ContentInspector contents) {
         this.parts = parts;
         this.self = parts.host().self();
         this.disk = parts.disk();
@@ -235,7 +235,7 @@ final class Reuse {
     boolean find(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
         boolean isLarge = ContentIndex.covers(entry.sizeBytes());
         Kept linked = link(entry);
-        linked = linked != null ? linked : linkUnregistered(entry, Contents.NO_PROGRESS);
+        linked = linked != null ? linked : linkUnregistered(entry, ContentInspector.NO_PROGRESS);
         kept.release(linked);
         return linked != null
                 || (isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry, mayBeArriving))));
@@ -246,8 +246,10 @@ final class Reuse {
     Kept takeBack(DeletedFile deleted) throws StorageException {
         FileEntry entry = deleted.entry();
         // The second name of a published file is not in the trash.
-        Kept file = journal.has(entry) ? null : rehashOrRelease(kept.use(Names.of(entry)), entry, Contents.NO_PROGRESS);
-        return file != null ? file : takeFromTrash(entry, deleted, Contents.NO_PROGRESS);
+        Kept file = journal.has(entry)
+                ? null
+                : rehashOrRelease(kept.use(Names.of(entry)), entry, ContentInspector.NO_PROGRESS);
+        return file != null ? file : takeFromTrash(entry, deleted, ContentInspector.NO_PROGRESS);
     }
 
     /**
@@ -647,7 +649,7 @@ final class Reuse {
             }
             return list;
         } catch (InterruptedException e) {
-            throw Contents.interrupted("The wait for the parts of " + entry.path(), e);
+            throw ContentInspector.interrupted("The wait for the parts of " + entry.path(), e);
         }
     }
 
@@ -662,7 +664,7 @@ final class Reuse {
                 return List.of();
             }
             ByteBuffer bytes = ByteBuffer.allocate((int) in.stamp().sizeBytes());
-            return Records.fill(in, bytes, 0) ? Recipe.parse(bytes.flip(), entry.sizeBytes()) : List.of();
+            return RecordCodec.fill(in, bytes, 0) ? Recipe.parse(bytes.flip(), entry.sizeBytes()) : List.of();
         }
     }
 }

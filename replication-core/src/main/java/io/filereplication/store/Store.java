@@ -91,7 +91,7 @@ public final class Store implements LocalFiles {
     private final Collector collector;
     private final NodeLog log;
     private final Lock switching;
-    private final Contents contents;
+    private final ContentInspector contents;
     private final Reuse reuse;
     private final Receiver receiver;
     private final Leftovers leftovers;
@@ -117,7 +117,7 @@ public final class Store implements LocalFiles {
         this.log = parts.log();
         this.switching = parts.switching();
         this.begunMillis = parts.now();
-        this.contents = new Contents(parts);
+        this.contents = new ContentInspector(parts);
         this.reuse = new Reuse(parts, contents);
         this.receiver = new Receiver(parts, contents, reuse);
         this.leftovers = new Leftovers(journal.appliedIndex(), Instant.ofEpochMilli(begunMillis));

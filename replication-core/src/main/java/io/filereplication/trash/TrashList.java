@@ -3,7 +3,7 @@ package io.filereplication.trash;
 import io.filereplication.DeletedFile;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,7 +26,7 @@ final class TrashList {
 
     private final Disk disk;
     private final String name;
-    private final Records.Origins origins = new Records.Origins();
+    private final RecordCodec.Origins origins = new RecordCodec.Origins();
     private long position;
 
     TrashList(Disk disk, String name) {
@@ -45,11 +45,11 @@ final class TrashList {
                     0);
             for (int from = 0; from < files.size(); from += FILES_PER_RECORD) {
                 List<DeletedFile> some = files.subList(from, Math.min(files.size(), from + FILES_PER_RECORD));
-                Records.Output record = new Records.Output();
+                RecordCodec.Output record = new RecordCodec.Output();
                 record.writeBytes(new byte[UNUSED_BYTES]);
                 record.deleted(some);
                 record.number(0, 1);
-                out.write(Records.frame(record.toByteArray()), out.length());
+                out.write(RecordCodec.frame(record.toByteArray()), out.length());
             }
             var unused = out.sync();
         }
@@ -84,12 +84,12 @@ final class TrashList {
         if (position == in.stamp().sizeBytes()) {
             return List.of();
         }
-        ByteBuffer frame = take(in, Records.FRAME_BYTES);
+        ByteBuffer frame = take(in, RecordCodec.FRAME_BYTES);
         ByteBuffer payload = take(in, frame.getInt());
-        if (payload.remaining() < UNUSED_BYTES || Records.crc(payload.duplicate()) != frame.getInt()) {
+        if (payload.remaining() < UNUSED_BYTES || RecordCodec.crc(payload.duplicate()) != frame.getInt()) {
             throw unreadable();
         }
-        return Records.deleted(payload.position(UNUSED_BYTES), origins);
+        return RecordCodec.deleted(payload.position(UNUSED_BYTES), origins);
     }
 
     private ByteBuffer take(Disk.Reader in, int count) throws StorageException {
@@ -97,7 +97,7 @@ final class TrashList {
             throw unreadable();
         }
         ByteBuffer bytes = ByteBuffer.allocate(count);
-        if (!Records.fill(in, bytes, position)) {
+        if (!RecordCodec.fill(in, bytes, position)) {
             throw unreadable();
         }
         position += count;

@@ -384,11 +384,11 @@ final class LocalDiskTest extends DiskContract {
     @Test
     void refusesARootBelowWhichTheLongestPathDoesNotFit() throws Exception {
         Path deep = temporary.toRealPath();
-        while (deep.toString().length() + 101 <= LocalChecks.MAX_ROOT_BYTES) {
+        while (deep.toString().length() + 101 <= RootChecks.MAX_ROOT_BYTES) {
             deep = deep.resolve("d".repeat(100));
         }
         Path longest = deep.resolve(
-                "e".repeat(LocalChecks.MAX_ROOT_BYTES - deep.toString().length() - 1));
+                "e".repeat(RootChecks.MAX_ROOT_BYTES - deep.toString().length() - 1));
 
         assertThatThrownBy(() -> LocalDisk.open(longest.resolveSibling(longest.getFileName() + "e")))
                 .hasMessageContaining("limit of 4096");
@@ -400,8 +400,8 @@ final class LocalDiskTest extends DiskContract {
 
     @Test
     void refusesFileNamesThatAreNotUtf8() {
-        assertThatThrownBy(() -> LocalChecks.nameEncoding("ANSI_X3.4-1968")).hasMessageContaining("UTF-8 locale");
-        assertThatThrownBy(() -> LocalChecks.nameEncoding(null)).isInstanceOf(StorageException.class);
+        assertThatThrownBy(() -> RootChecks.nameEncoding("ANSI_X3.4-1968")).hasMessageContaining("UTF-8 locale");
+        assertThatThrownBy(() -> RootChecks.nameEncoding(null)).isInstanceOf(StorageException.class);
     }
 
     @Test

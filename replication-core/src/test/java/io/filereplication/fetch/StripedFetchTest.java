@@ -157,13 +157,13 @@ final class StripedFetchTest extends FetchFixture {
     void anotherWorkerCompletesAHandshakeThatIsNotPolled() throws Exception {
         network.onAnswer(packets -> List.of(new Sent(packets.get(0).bytes(), 1_000_000)));
         PeerSessions sessions = newSessions();
-        assertThat(sessions.poll(PEER, new Waiting(scheduler, () -> false), Duration.ZERO))
+        assertThat(sessions.poll(PEER, new CancellableWait(scheduler, () -> false), Duration.ZERO))
                 .isNull();
 
         ClientSession session =
-                sessions.session(PEER, new Waiting(scheduler, () -> false).atMost(PEER, Duration.ofSeconds(1)));
+                sessions.session(PEER, new CancellableWait(scheduler, () -> false).atMost(PEER, Duration.ofSeconds(1)));
 
-        assertThat(sessions.poll(PEER, new Waiting(scheduler, () -> false), Duration.ZERO))
+        assertThat(sessions.poll(PEER, new CancellableWait(scheduler, () -> false), Duration.ZERO))
                 .isSameAs(session);
         assertThat(network.sentRequests()).isOne();
     }
@@ -172,7 +172,7 @@ final class StripedFetchTest extends FetchFixture {
     @Tag("slow")
     void aPolledRenewalDelaysNoOtherWorker() throws Exception {
         PeerSessions sessions = newSessions();
-        Waiting waiting = new Waiting(scheduler, () -> false);
+        CancellableWait waiting = new CancellableWait(scheduler, () -> false);
         ClientSession old = sessions.session(PEER, waiting);
         scheduler.advance(FetchConfig.defaults().sessionAge());
         network.onAnswer(packets -> List.of(new Sent(packets.get(0).bytes(), 5_000_000_000L)));

@@ -19,7 +19,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.JournalRecord.Note;
 import io.filereplication.store.JournalRecord.Part;
@@ -156,7 +156,7 @@ final class JournalTest {
                         + "00000001" + "000162"
                         + "00000001" + written + "0000000000000008"
                         + "01" + "01" + "00000002" + "6e6f");
-        JournalRecord read = JournalRecord.parse(ByteBuffer.wrap(record.toBytes()), new Records.Origins());
+        JournalRecord read = JournalRecord.parse(ByteBuffer.wrap(record.toBytes()), new RecordCodec.Origins());
         assertThat(read.toBytes()).isEqualTo(record.toBytes());
         assertThat(read.given().get(0).entry()).isEqualTo(entry);
     }

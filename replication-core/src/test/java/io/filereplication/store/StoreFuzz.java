@@ -9,7 +9,7 @@ import io.filereplication.disk.DigestStore;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
-import io.filereplication.disk.Records;
+import io.filereplication.disk.RecordCodec;
 import io.filereplication.log.NodeLog;
 import io.filereplication.time.ManualScheduler;
 import java.nio.ByteBuffer;
@@ -41,13 +41,13 @@ public final class StoreFuzz {
 
         byte[] understood;
         try {
-            understood = JournalRecord.parse(ByteBuffer.wrap(input), new Records.Origins())
+            understood = JournalRecord.parse(ByteBuffer.wrap(input), new RecordCodec.Origins())
                     .toBytes();
         } catch (RuntimeException e) {
             // The parser may refuse any input.
             return;
         }
-        JournalRecord again = JournalRecord.parse(ByteBuffer.wrap(understood), new Records.Origins());
+        JournalRecord again = JournalRecord.parse(ByteBuffer.wrap(understood), new RecordCodec.Origins());
         assertThat(again.toBytes()).isEqualTo(understood);
     }
 

@@ -1,6 +1,6 @@
 package io.filereplication.cli.sync;
 
-import static io.filereplication.disk.Records.crc;
+import static io.filereplication.disk.RecordCodec.crc;
 
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;

@@ -14,8 +14,8 @@ import java.util.function.Predicate;
  *
  * <p>A move operation in the log would need a new log format, and would not help a node that installs a snapshot.
  */
-public final class Moves {
-    private Moves() {}
+public final class MoveDetector {
+    private MoveDetector() {}
 
     private record Identity(Sha256 sha256, Instant createdAt) {
         Identity(FileEntry entry) {

@@ -29,10 +29,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Determines the content of files on the disk and records it in the journal. Thread-safe. */
-final class Contents {
+final class ContentInspector {
     static final LongConsumer NO_PROGRESS = bytes -> {};
 
-    private static final Logger LOG = LoggerFactory.getLogger(Contents.class);
+    private static final Logger LOG = LoggerFactory.getLogger(ContentInspector.class);
     private static final int READ_BYTES = 256 << 10;
 
     private final StoreParts parts;
@@ -46,7 +46,7 @@ final class Contents {
     /** Held while digests are rebuilt, so that the requests for the ranges of one file hash it once. */
     private final Lock rebuilding;
 
-    Contents(StoreParts parts) {
+    ContentInspector(StoreParts parts) {
         this.parts = parts;
         this.wanted = parts.host().wanted();
         this.disk = parts.disk();

@@ -6,8 +6,8 @@ import io.filereplication.wire.WireException;
 import org.jspecify.annotations.Nullable;
 
 /** Translates a peer's rejections and protocol errors into {@link FetchException}s. */
-final class Failures {
-    private Failures() {}
+final class FetchFailures {
+    private FetchFailures() {}
 
     /**
      * Returns the failure for the peer's rejection of {@code what}. {@code code} is null if this build does not know

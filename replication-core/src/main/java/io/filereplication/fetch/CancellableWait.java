@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * Cancellable waiting for one fetch. Each wait is split into short slices, so that a cancellation is noticed quickly.
  * Used by one thread.
  */
-final class Waiting {
+final class CancellableWait {
     private static final Duration SLICE = Duration.ofMillis(100);
 
     private final Scheduler scheduler;
@@ -24,7 +24,7 @@ final class Waiting {
     }
 
     /** Waits end with {@link FetchException.Kind#CANCELLED} once {@code cancelled} returns true. */
-    Waiting(Scheduler scheduler, BooleanSupplier cancelled) {
+    CancellableWait(Scheduler scheduler, BooleanSupplier cancelled) {
         this.scheduler = scheduler;
         this.check = () -> {
             if (cancelled.getAsBoolean()) {
@@ -33,15 +33,15 @@ final class Waiting {
         };
     }
 
-    private Waiting(Check check, Scheduler scheduler) {
+    private CancellableWait(Check check, Scheduler scheduler) {
         this.scheduler = scheduler;
         this.check = check;
     }
 
     /** Returns a waiting that also ends after {@code limit}, because {@code peer} is silent. */
-    Waiting atMost(NodeId peer, Duration limit) {
+    CancellableWait atMost(NodeId peer, Duration limit) {
         long begun = nanoTime();
-        return new Waiting(
+        return new CancellableWait(
                 () -> {
                     check();
                     if (nanoTime() - begun >= limit.toNanos()) {

@@ -15,13 +15,13 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /** Validates a storage root at startup. A failed check throws an exception that gives the reason in one sentence. */
-final class LocalChecks {
+final class RootChecks {
     /** Maximum length of a path on Linux ({@code PATH_MAX}) in bytes, including the terminating zero. */
     static final int PLATFORM_PATH_BYTES = 4_096;
     /** Maximum length of the root in bytes. Every valid path still fits below such a root. */
     static final int MAX_ROOT_BYTES = PLATFORM_PATH_BYTES - 1 - 1 - FilePath.MAX_BYTES;
 
-    private LocalChecks() {}
+    private RootChecks() {}
 
     static void platform(Path root) throws StorageException {
         if (!root.getFileSystem().supportedFileAttributeViews().contains("unix")) {

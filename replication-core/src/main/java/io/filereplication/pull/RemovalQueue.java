@@ -16,8 +16,8 @@ import org.slf4j.LoggerFactory;
  * The queue of paths whose file may have to be removed, because the manifest has no entry there, or one that is not wanted here. The store
  * checks the manifest again and removes many files at once. Only the {@link Owner} uses this class.
  */
-final class Removals {
-    private static final Logger LOG = LoggerFactory.getLogger(Removals.class);
+final class RemovalQueue {
+    private static final Logger LOG = LoggerFactory.getLogger(RemovalQueue.class);
     /** The largest number of waiting paths. The next scan finds the rest. */
     static final int MAX_WAITING = 65_536;
 
@@ -30,7 +30,7 @@ final class Removals {
     final Owner.Slot slot;
     private final Set<FilePath> waiting = new LinkedHashSet<>();
 
-    Removals(PullParts parts, ScanSchedule scans) {
+    RemovalQueue(PullParts parts, ScanSchedule scans) {
         this.parts = parts;
         this.owner = parts.owner();
         this.scans = scans;

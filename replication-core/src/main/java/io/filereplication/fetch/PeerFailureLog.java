@@ -13,8 +13,8 @@ import org.slf4j.LoggerFactory;
  * Logs when a peer begins to fail and when it recovers, but not each failure in between. If a peer flaps, each kind
  * of failure is logged at most once per {@link NodeLog#SUMMARY_INTERVAL}. Thread-safe, bounded.
  */
-final class PeerNews {
-    private static final Logger LOG = LoggerFactory.getLogger(PeerNews.class);
+final class PeerFailureLog {
+    private static final Logger LOG = LoggerFactory.getLogger(PeerFailureLog.class);
     private static final int MAX_PEERS = 1_024;
 
     /** The last logged failure of a peer. {@code lasts} is true until the peer recovers. */
@@ -25,7 +25,7 @@ final class PeerNews {
     /** Guarded by this. */
     private final Map<NodeId, Written> written = new HashMap<>();
 
-    PeerNews(NodeLog log, Ticker ticker) {
+    PeerFailureLog(NodeLog log, Ticker ticker) {
         this.log = log;
         this.ticker = ticker;
     }

@@ -15,12 +15,12 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** The failure of a peer and its recovery are each logged once. The simple logger writes to {@link System#err}. */
-class PeerNewsTest {
+class PeerFailureLogTest {
     private static final NodeId PEER = NodeId.of("n2");
 
     private final ManualScheduler time = new ManualScheduler();
-    private final PeerNews news =
-            new PeerNews(NodeLog.of(GroupId.of("00000000-0000-0000-0000-00000000a1b2"), time), time);
+    private final PeerFailureLog failureLog =
+            new PeerFailureLog(NodeLog.of(GroupId.of("00000000-0000-0000-0000-00000000a1b2"), time), time);
     private final ByteArrayOutputStream written = new ByteArrayOutputStream();
     private final PrintStream before = System.err;
 
@@ -37,11 +37,11 @@ class PeerNewsTest {
     @Test
     void anOutageIsTwoLinesHoweverLongItIs() {
         for (int i = 0; i < 100; i++) {
-            news.unreachable(PEER, "No way");
+            failureLog.unreachable(PEER, "No way");
             time.advance(NodeLog.SUMMARY_INTERVAL.dividedBy(2));
         }
-        news.responded(PEER);
-        news.responded(PEER);
+        failureLog.responded(PEER);
+        failureLog.responded(PEER);
 
         assertThat(lines()).hasSize(2);
         assertThat(lines().get(0)).contains("INFO").contains("cannot reach n2").contains("No way");
@@ -50,7 +50,7 @@ class PeerNewsTest {
 
     @Test
     void aPeerThatIsWellIsNotMentioned() {
-        news.responded(PEER);
+        failureLog.responded(PEER);
 
         assertThat(lines()).isEmpty();
     }
@@ -58,8 +58,8 @@ class PeerNewsTest {
     @Test
     void aPeerThatGoesToAndFroIsMentionedOnceAMinute() {
         for (int i = 0; i < 600; i++) {
-            news.unreachable(PEER, "No way");
-            news.responded(PEER);
+            failureLog.unreachable(PEER, "No way");
+            failureLog.responded(PEER);
             time.advance(NodeLog.SUMMARY_INTERVAL.dividedBy(60));
         }
 
@@ -68,10 +68,10 @@ class PeerNewsTest {
 
     @Test
     void aFailedProofIsAWarningEvenOfAPeerThatCouldNotBeReachedBefore() {
-        news.unreachable(PEER, "No way");
+        failureLog.unreachable(PEER, "No way");
         for (int i = 0; i < 100; i++) {
-            news.proofFailed(PEER, "another secret");
-            news.unreachable(PEER, "No way");
+            failureLog.proofFailed(PEER, "another secret");
+            failureLog.unreachable(PEER, "No way");
         }
 
         assertThat(lines()).hasSize(2);

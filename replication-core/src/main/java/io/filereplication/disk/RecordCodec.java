@@ -32,10 +32,10 @@ import java.util.zip.CRC32C;
  *   attributes          count (1 byte), then for each: key length (1), key, value length (2), value; UTF-8
  * </pre>
  */
-public final class Records {
+public final class RecordCodec {
     public static final int FRAME_BYTES = 2 * Integer.BYTES;
 
-    private Records() {}
+    private RecordCodec() {}
 
     public static ByteBuffer frame(byte[] payload) {
         return ByteBuffer.allocate(FRAME_BYTES + payload.length)

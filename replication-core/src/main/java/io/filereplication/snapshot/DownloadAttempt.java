@@ -43,11 +43,11 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Thread-safe. {@link #best} and {@link #run} block, and leave nothing running.
  */
-final class Attempt {
+final class DownloadAttempt {
     /** Number of exchanges at a time. */
     static final int EXCHANGES = 4;
 
-    private static final Logger LOG = LoggerFactory.getLogger(Attempt.class);
+    private static final Logger LOG = LoggerFactory.getLogger(DownloadAttempt.class);
     /** Maximum size of the small files in one exchange. */
     private static final long BATCH_BYTES = 16 << 20;
 
@@ -83,7 +83,7 @@ final class Attempt {
     private final Map<NodeId, String> reasons = new TreeMap<>();
 
     /** Workers call {@code isCancelled} between chunks, and {@code onReceived} with the bytes of each. */
-    Attempt(
+    DownloadAttempt(
             SnapshotOffer offer,
             Parts parts,
             Supplier<Offers> offers,
@@ -140,7 +140,7 @@ final class Attempt {
         if (useful.size() > 1 && parts.store().hasSnapshots()) {
             long fewest = Long.MAX_VALUE;
             for (SnapshotOffer offer : useful.subList(0, Math.min(MAX_COMPARED, useful.size()))) {
-                long missing = new Attempt(offer, parts, offers, () -> false, bytes -> {}).missingBytes();
+                long missing = new DownloadAttempt(offer, parts, offers, () -> false, bytes -> {}).missingBytes();
                 if (missing < fewest * CLEARLY_FEWER) {
                     fewest = missing;
                     best = offer;
