@@ -35,23 +35,32 @@ import java.util.function.Predicate;
 public final class Chain {
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
     private static final long SECOND = Duration.ofSeconds(1).toNanos();
-    /** The members learn of a file at slightly different times, so a relay gets this long to begin. */
+    /**
+     * How long this node waits for a relay to start receiving a file. The members learn of a file at slightly different
+     * times.
+     */
     private static final Duration GRACE = Duration.ofSeconds(1);
-    /** The same for a relay that recently did not begin, for example because of its filter or its build. */
+    /**
+     * Replaces {@link #GRACE} for a relay that recently did not start a file in time, for example because its filter
+     * excludes the file.
+     */
     private static final Duration SHORT_GRACE = Duration.ofMillis(50);
-    /** A relay that sends other files may have this one in its queue, so it gets up to this long. */
+    /** The longest wait for a relay that is sending other files, and so may have this file in its queue. */
     private static final Duration MAX_GRACE = Duration.ofSeconds(10);
-    /** The files of a batch are registered a few at a time, so registered small files follow their batch for this long. */
-    private static final long BATCH_MEMORY = 2 * SECOND;
-    /** Processors limit the transfer of such files, not links. So they begin no batch. */
+    /**
+     * For this long after a batch, small files of the same origin also use the chain, because the files of a batch are
+     * registered a few at a time.
+     */
+    private static final long BATCH_WINDOW_NANOS = 2 * SECOND;
+    /** Files up to this size do not count towards a batch, because the CPU limits their transfer, not the network. */
     static final long TINY_BYTES = 8 << 10;
     /** Small files are collected in one fetch until they have this many bytes. A larger fetch would take longer over each hop. */
     public static final long BATCH_BYTES = 2 * CHUNK;
 
-    /** A slow relay is passed over for this long, and each further time for twice as long. */
+    /** How long a slow relay is skipped the first time. The time doubles whenever the relay is found slow again. */
     private static final long FIRST_PAUSE = 4 * SECOND;
-    /** The longest time for which a finding about a relay lasts. */
-    private static final long MEMORY = 64 * SECOND;
+    /** The longest time for which a relay stays marked as slow, or as not receiving files. */
+    private static final long MAX_PENALTY_NANOS = 64 * SECOND;
 
     private final NodeId self;
     private final Membership membership;
@@ -69,7 +78,7 @@ public final class Chain {
         this.ticker = ticker;
     }
 
-    /** The findings about one peer. All files share them, because they share the peer's link. */
+    /** The measurements of one peer. All transfers share them, because they share the peer's network link. */
     private final class Link {
         /** When the peer last sent bytes of a relayed file. */
         long sentNanos = ticker.nanoTime();
@@ -77,16 +86,18 @@ public final class Chain {
         final SilenceLimit grace = new SilenceLimit(GRACE, MAX_GRACE);
 
         boolean hadBatch;
-        /** The small files of which the peer is the origin belong to its last batch if they were queued before this time. */
+        /** A small file from this origin belongs to the origin's last batch if it was queued before this time. */
         long batchUntil;
-        /** The bytes of those files in the period that ends at {@link #countUntil}. */
+        /**
+         * The total size of this origin's small files that were queued in the period that ends at {@link #countUntil}.
+         */
         long countedBytes;
 
         long countUntil;
 
         long slowUntil = sentNanos;
-        /** How long the peer was last passed over; 0 if never. */
-        long slowFor;
+        /** How long the peer was last skipped for being slow, in nanoseconds; 0 if never. */
+        long skipNanos;
 
         long absentUntil = sentNanos;
     }
@@ -104,12 +115,13 @@ public final class Chain {
     public synchronized void relaysBatch(NodeId origin) {
         Link link = links.of(origin);
         link.hadBatch = true;
-        link.batchUntil = ticker.nanoTime() + BATCH_MEMORY;
+        link.batchUntil = ticker.nanoTime() + BATCH_WINDOW_NANOS;
     }
 
     /**
-     * Records that this node pulls a file that was just registered. The small files of one origin are a batch when they were queued quickly after
-     * each other. The time of the pull would not tell, because on a slow link a worker needs seconds for the files before.
+     * Records that this node pulls a file that was just registered. The small files of one origin are a batch when they
+     * were queued quickly after each other. The time of queueing is used, because on a slow link the pulls themselves
+     * start seconds apart.
      */
     public synchronized void pulls(FileEntry entry, long queuedNanos) {
         if (isRelayed(entry.sizeBytes()) || entry.sizeBytes() <= TINY_BYTES) {
@@ -117,7 +129,7 @@ public final class Chain {
         }
         Link link = links.of(entry.originNodeId());
         if (link.countedBytes == 0 || queuedNanos - link.countUntil >= 0) {
-            link.countUntil = queuedNanos + BATCH_MEMORY;
+            link.countUntil = queuedNanos + BATCH_WINDOW_NANOS;
             link.countedBytes = 0;
         }
         link.countedBytes += entry.sizeBytes();
@@ -132,7 +144,12 @@ public final class Chain {
         return isRelayed(entry.sizeBytes()) || (link.hadBatch && queuedNanos - link.batchUntil < 0);
     }
 
-    /** Sets the site of each voter by its id, or none for the order of the ids, and the members for which this node may begin to wait. */
+    /**
+     * Configures the order of the chain.
+     *
+     * @param sites the site of each voter, by its id. If the map is empty, the voters are ordered by id
+     * @param mayRelay selects the members that this node may choose as relays
+     */
     public synchronized void arrange(Map<String, String> sites, Predicate<NodeId> mayRelay) {
         this.sites = sites;
         this.mayRelay = mayRelay;
@@ -172,12 +189,15 @@ public final class Chain {
                 .toList();
     }
 
-    /** The {@link #relays} whose builds prefetch uploads. */
+    /** Returns the {@link #relays} whose software version can prefetch uploads. */
     public List<NodeId> relaysOfUpload(FileEntry upload) {
         return relays(upload).stream().filter(health::knowsUploads).toList();
     }
 
-    /** How long after {@code begunNanos}, when a relay first lacked a file, {@code relay} may still lack it. */
+    /**
+     * Returns how long to wait for {@code relay} to start receiving a file. The time counts from {@code begunNanos},
+     * when a relay first reported the file as missing.
+     */
     public synchronized Duration grace(NodeId relay, long begunNanos) {
         Link link = links.of(relay);
         if (isFuture(link.absentUntil)) {
@@ -192,7 +212,7 @@ public final class Chain {
     public synchronized void didNotBegin(NodeId relay) {
         Link link = links.of(relay);
         if (!isFuture(link.absentUntil)) {
-            link.absentUntil = ticker.nanoTime() + MEMORY;
+            link.absentUntil = ticker.nanoTime() + MAX_PENALTY_NANOS;
         }
     }
 
@@ -210,7 +230,10 @@ public final class Chain {
         link.sentNanos = now;
     }
 
-    /** Records how long a prefetch has waited for a chunk of {@code source}. After its pull has taken over, a relay lacks the file until its next chunk. */
+    /**
+     * Records how long a prefetch has waited for a chunk from {@code source}, which adapts the {@link #grace}. When a
+     * relay changes from its prefetch to its pull, it reports the file as missing until its next chunk arrives.
+     */
     public synchronized void prefetched(NodeId source, long waitedNanos) {
         links.of(source).grace.waited(waitedNanos, ticker.nanoTime());
     }
@@ -223,9 +246,9 @@ public final class Chain {
     /** Leaves a slow relay out of the chain for a while. Returns the time at which that ends. */
     synchronized long passOver(NodeId relay) {
         Link link = links.of(relay);
-        boolean isAgain = link.slowFor > 0 && isFuture(link.slowUntil + MEMORY);
-        link.slowFor = isAgain ? Math.min(2 * link.slowFor, MEMORY) : FIRST_PAUSE;
-        link.slowUntil = ticker.nanoTime() + link.slowFor;
+        boolean isSlowAgain = link.skipNanos > 0 && isFuture(link.slowUntil + MAX_PENALTY_NANOS);
+        link.skipNanos = isSlowAgain ? Math.min(2 * link.skipNanos, MAX_PENALTY_NANOS) : FIRST_PAUSE;
+        link.slowUntil = ticker.nanoTime() + link.skipNanos;
         return link.slowUntil;
     }
 }

@@ -33,10 +33,13 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe.
  */
 public final class Forwarder {
-    /** The workers of its scheduler. Each one tells one member about the uploads. */
+    /** The number of worker threads that the scheduler needs. Each worker sends the offers to one member. */
     public static final int WORKERS = 8;
 
-    /** Further uploads wait for their turn. The origin chooses, because a chain needs the same uploads on all members. */
+    /**
+     * The number of uploads that are forwarded at a time; further ones wait. The origin selects them, because all
+     * members of a chain must prefetch the same uploads.
+     */
     public static final int MAX_UPLOADS = 8;
     /** The time after which an offer is repeated. */
     public static final Duration REPEAT = Duration.ofSeconds(2);
@@ -55,7 +58,7 @@ public final class Forwarder {
 
     /** One upload for each path, because a voter finds its prefetched bytes by the path and the origin. */
     private final Map<FilePath, Upload> uploads = new LinkedHashMap<>();
-    /** The voters that have a request under way, each with true if another one must follow. */
+    /** The voters with a request in flight. The value is true if another request must follow. */
     private final Map<NodeId, Boolean> sending = new HashMap<>();
 
     private boolean isRepeatScheduled;
@@ -72,7 +75,10 @@ public final class Forwarder {
             return hasOutcome.getAsBoolean() || bytes.verifiedBytes() == 0;
         }
 
-        /** The offer of a complete file has no bytes, because hold requests bring the rest. */
+        /**
+         * Builds the offer. A complete file is offered with size 0, because its hold request makes the voter fetch the
+         * rest.
+         */
         FileToHold offer() {
             return new FileToHold(path, id, bytes.isClosed() ? 0 : bytes.verifiedBytes(), attributes, false, true);
         }
@@ -116,7 +122,7 @@ public final class Forwarder {
             if (firstOffer.isOver()) {
                 onChunk(upload);
             } else if (!hasTimer.getAndSet(true)) {
-                // The client may pause before its next chunk.
+                // A timer sends the first offer, because the client may pause before its next chunk.
                 scheduler.schedule(firstOffer.left(), () -> onChunk(upload));
             }
         });

@@ -12,12 +12,14 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds slow relays in the {@link Chain}. A slow relay looks like a slow network, so a member finds it by a <em>race</em>: if a member
- * further up the chain is ahead, and sends four chunks before the relay has sent two, the relay is passed over. Each member mostly probes the
- * nearest rival. So only the member behind the slow relay changes its source, and the rest of the chain stays. The bytes of a race are
- * dropped, because a trial change of the source would waste the requests in flight. No fixed minimum rate would fit two networks.
+ * Finds slow relays in the {@link Chain}. A slow relay cannot be told from a slow network by a fixed minimum rate, so a
+ * member runs a <em>race</em> between its relay and a <em>rival</em>, a member earlier in the chain. If the rival has
+ * more of the file, and sends four chunks before the relay has sent two, the relay is skipped. The rival is usually the
+ * nearest one, so only the member directly after the slow relay changes its source. The rival's bytes are discarded,
+ * because a trial change of the source would waste the requests in flight.
  *
- * <p>Thread-safe. Has no I/O and no threads: the caller performs each {@link Probe}. Calls the chain under its own lock.
+ * <p>Thread-safe. Has no I/O and no threads: the caller performs each {@link Probe}. Calls the chain under its own
+ * lock.
  */
 public final class Races {
     /** The time between two calls of {@link Leg#review}. */
@@ -25,34 +27,49 @@ public final class Races {
 
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
     private static final long SECOND = Duration.ofSeconds(1).toNanos();
-    /** The distance that a healthy relay may keep to the member before it. */
+    /** The number of bytes by which a healthy relay may lag behind the member before it. */
     private static final long HOP_BYTES = 2 * CHUNK;
     /** A rival must be this far ahead, and must send this many bytes to win. */
     private static final long RACE_BYTES = 4 * CHUNK;
     /** The rival has lost when the relay has sent this many bytes. Also the size of one request of a race. */
-    private static final long HEAT_BYTES = 2 * CHUNK;
-    /** A relay that sends this much between two reviews is limited by processors, so a rival that hashes nothing would always win. */
+    private static final long RACE_REQUEST_BYTES = 2 * CHUNK;
+    /**
+     * A relay that sends this much between two reviews is CPU-bound and is not raced, because a rival that hashes
+     * nothing would always win.
+     */
     private static final long FAST_BYTES = 200 * CHUNK;
     /** A change of the source wastes the requests in flight, so a nearly complete file does not return to a nearer relay. */
     private static final long MIN_RETURN_BYTES = 16 * CHUNK;
-    /** One of so many probes goes to a rival beyond the nearest. Only slow relays in a row need that, and a race with the origin delays all. */
+    /**
+     * Every eighth probe goes to a rival beyond the nearest, to detect several slow relays in a row. Such probes are
+     * rare, because a race against the origin slows the whole chain.
+     */
     private static final int FAR_PROBE_INTERVAL = 8;
-    /** A rival at another site is usually ahead, and its race crosses the scarce link. So each race waits for this many reviews, unless the source slows down. */
+    /**
+     * The number of reviews between races against a rival at another site, unless the source slows down. Such a rival
+     * is usually ahead, and the race uses the limited bandwidth between the sites.
+     */
     private static final int OTHER_SITE_REVIEWS = 8;
     /**
      * A relay that has never sent a chunk gets this many reviews without a race. A race halves its rate, and on a slow link the first chunk
      * would then look like silence, because {@link SilenceLimit} has no measurement yet.
      */
     private static final int FIRST_CHUNK_REVIEWS = 2;
-    /** A peer that has sent nothing for this long was idle, so its next leg begins a new interval of reviews. */
+    /**
+     * A peer that has sent nothing for this long counts as idle, so the next fetch from it starts a new review
+     * interval.
+     */
     private static final long MAX_GAP = SECOND / 4;
 
     /** The pause after a race that the relay has won. It doubles with each further one. */
     private static final long FIRST_PAUSE = 4 * SECOND;
 
     private static final long MAX_RACE_PAUSE = 16 * SECOND;
-    /** On a slow link, the pause is at least this multiple of the time of the race. */
-    private static final int RACE_SHARE = 20;
+    /**
+     * The pause after a race is at least this multiple of the race's duration, so that races take little of a slow
+     * link.
+     */
+    private static final int RACE_PAUSE_FACTOR = 20;
 
     private static final long MAX_SLOW_RACE_PAUSE = 64 * SECOND;
 
@@ -66,11 +83,13 @@ public final class Races {
         this.ticker = ticker;
     }
 
-    /** The findings about one source. All files share them, because they share its link. */
+    /** The measurements of one source. All transfers share them, because they share the source's network link. */
     private final class Link {
         /** The bytes of relayed files that the peer has sent. */
         long bytes;
-        /** The time of the latest review, or at which the peer began to send without gaps; and {@link #bytes} at that time. */
+        /**
+         * The start of the current review interval. {@link #reviewedBytes} is the value of {@link #bytes} at that time.
+         */
         long reviewedNanos = ticker.nanoTime();
 
         long reviewedBytes;
@@ -82,15 +101,18 @@ public final class Races {
         long nextRace = reviewedNanos;
         long racePause = FIRST_PAUSE;
         /** The number of rivals that were probed. Selects the next one. */
-        int rivals;
+        int rivalProbes;
 
         long reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
 
-        /** The largest file that the peer has relayed since the last lost race. A race for a small file uses it, to need fewer requests. */
+        /**
+         * The largest file that the peer has relayed since a rival last lost a race. A race during the fetch of a small
+         * file requests this file instead, which takes fewer requests.
+         */
         @Nullable
         FileEntry sample;
 
-        /** The leg that probes a rival now. */
+        /** The leg that is currently probing a rival of this source; null if there is none. */
         @Nullable
         Leg racer;
 
@@ -105,7 +127,7 @@ public final class Races {
         link.losses++;
         link.nextRace = chain.passOver(relay);
         link.racePause = FIRST_PAUSE;
-        link.rivals = 0;
+        link.rivalProbes = 0;
     }
 
     /**
@@ -120,14 +142,14 @@ public final class Races {
                 entry, last, source, position, ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND);
     }
 
-    /** A request whose only result is if {@code peer} sends the range. */
+    /** A request that tests if {@code peer} can send a range of a file. The received bytes are discarded. */
     public record Probe(NodeId peer, FileEntry entry, long offset, long length) {}
 
     private enum Stage {
         IDLE,
-        /** Has a nearer relay caught up? */
+        /** The probe checks if a nearer relay has caught up with this node. */
         RETURN,
-        /** Is the rival ahead? */
+        /** The probe checks if the rival has received more of the file than this node. */
         LEAD,
         RACE
     }
@@ -214,7 +236,8 @@ public final class Races {
         /** Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to {@link #probed}. */
         public @Nullable Probe review() {
             synchronized (Races.this) {
-                // A race delays the next review, by seconds on a slow link. The source must not look faster for that.
+                // Scales the bytes to one interval. A race can delay the review by seconds, which would otherwise make
+                // the source look faster.
                 double intervals = Math.max(1, (double) (ticker.nanoTime() - reviewNanos) / REVIEW_INTERVAL.toNanos());
                 long bytes = (long) ((link.bytes - bytesAtReview) / intervals);
                 bytesAtReview = link.bytes;
@@ -225,11 +248,11 @@ public final class Races {
                     return null;
                 }
                 if (2 * (bytes + CHUNK) < link.bestBytes) {
-                    // The source has become much slower, so earlier races say nothing.
+                    // The source has become much slower, so the results of earlier races are outdated.
                     link.bestBytes = 0;
                     link.nextRace = ticker.nanoTime();
                     link.racePause = FIRST_PAUSE;
-                    link.rivals = 0;
+                    link.rivalProbes = 0;
                     link.reviewsUntilOtherSite = 0;
                 }
                 link.bestBytes = Math.max(link.bestBytes, bytes);
@@ -237,8 +260,11 @@ public final class Races {
                     return null;
                 }
                 long size = entry.sizeBytes();
-                if (Chain.isRelayed(size) && position > RACE_BYTES && size - position <= Math.min(bytes, HEAT_BYTES)) {
-                    // A large file ends before a race would, and a race would delay its end for the rest of the chain.
+                if (Chain.isRelayed(size)
+                        && position > RACE_BYTES
+                        && size - position <= Math.min(bytes, RACE_REQUEST_BYTES)) {
+                    // The file is nearly complete. A race would not finish in time, and would delay the last bytes for
+                    // the rest of the chain.
                     return null;
                 }
                 Probe probe = nearerRelay();
@@ -263,8 +289,8 @@ public final class Races {
             stage = Stage.IDLE;
             NodeId origin = entry.originNodeId();
             boolean isRacing = link.racer != null && !link.racer.isOver();
-            long raceable = Math.max(entry.sizeBytes(), link.sample == null ? 0 : link.sample.sizeBytes());
-            if (raceable <= Chain.TINY_BYTES
+            long largestFileBytes = Math.max(entry.sizeBytes(), link.sample == null ? 0 : link.sample.sizeBytes());
+            if (largestFileBytes <= Chain.TINY_BYTES
                     || source.equals(origin)
                     || chain.feeds(source, origin)
                     || isRacing
@@ -272,33 +298,33 @@ public final class Races {
                 return null;
             }
             Comparator<NodeId> order = chain.orderFrom(origin);
-            List<NodeId> above = new ArrayList<>(List.of(source));
+            List<NodeId> upstream = new ArrayList<>(List.of(source));
             chain.relays(entry).stream()
                     .filter(relay -> order.compare(relay, source) < 0)
-                    .forEach(above::add);
+                    .forEach(upstream::add);
             if (chain.isOriginUsable(entry)) {
-                above.add(origin);
+                upstream.add(origin);
             }
-            if (above.size() == 1 || (chain.isAtAnotherSite(above.get(1)) && --link.reviewsUntilOtherSite > 0)) {
+            if (upstream.size() == 1 || (chain.isAtAnotherSite(upstream.get(1)) && --link.reviewsUntilOtherSite > 0)) {
                 return null;
             }
-            int probes = ++link.rivals;
-            int farRivals = above.size() - 2;
+            int probes = ++link.rivalProbes;
+            int farRivals = upstream.size() - 2;
             int distance = farRivals > 0 && probes % FAR_PROBE_INTERVAL == 0
                     ? 2 + Math.floorMod(probes / FAR_PROBE_INTERVAL - 1, farRivals)
                     : 1;
-            challenged = above.subList(0, distance);
+            challenged = upstream.subList(0, distance);
             link.racer = this;
             stage = Stage.LEAD;
             long lead = RACE_BYTES + (distance - 1) * HOP_BYTES;
             return new Probe(
-                    above.get(distance), last, Math.min(last.sizeBytes(), position - position % CHUNK + lead), 0);
+                    upstream.get(distance), last, Math.min(last.sizeBytes(), position - position % CHUNK + lead), 0);
         }
 
         /** Returns true if the result of the running probe no longer matters. */
         public boolean isProbeDecided() {
             synchronized (Races.this) {
-                return isOver() || (stage == Stage.RACE && link.bytes - bytesAtRace >= HEAT_BYTES);
+                return isOver() || (stage == Stage.RACE && link.bytes - bytesAtRace >= RACE_REQUEST_BYTES);
             }
         }
 
@@ -321,10 +347,11 @@ public final class Races {
                         FileEntry sample = link.sample != null && link.sample.sizeBytes() > entry.sizeBytes()
                                 ? link.sample
                                 : entry;
-                        return new Probe(probe.peer(), sample, 0, Math.min(HEAT_BYTES, sample.sizeBytes()));
+                        return new Probe(probe.peer(), sample, 0, Math.min(RACE_REQUEST_BYTES, sample.sizeBytes()));
                     }
-                    long offset = Math.max(0, probe.offset() - probe.offset() % CHUNK - HEAT_BYTES);
-                    return new Probe(probe.peer(), entry, offset, Math.min(HEAT_BYTES, probe.offset() - offset));
+                    long offset = Math.max(0, probe.offset() - probe.offset() % CHUNK - RACE_REQUEST_BYTES);
+                    return new Probe(
+                            probe.peer(), entry, offset, Math.min(RACE_REQUEST_BYTES, probe.offset() - offset));
                 }
                 if (stage == Stage.RACE && isOpen) {
                     rivalBytes += probe.length();
@@ -337,9 +364,11 @@ public final class Races {
                     link.nextRace = ticker.nanoTime();
                 } else if (stage == Stage.RACE) {
                     link.sample = null;
-                    long raced = ticker.nanoTime() - raceNanos;
+                    long raceDurationNanos = ticker.nanoTime() - raceNanos;
                     link.nextRace = ticker.nanoTime()
-                            + Math.max(link.racePause, Math.min(MAX_SLOW_RACE_PAUSE, RACE_SHARE * raced));
+                            + Math.max(
+                                    link.racePause,
+                                    Math.min(MAX_SLOW_RACE_PAUSE, RACE_PAUSE_FACTOR * raceDurationNanos));
                     link.racePause = Math.min(2 * link.racePause, MAX_RACE_PAUSE);
                 }
                 link.racer = null;

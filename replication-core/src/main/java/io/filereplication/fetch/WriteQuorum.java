@@ -37,30 +37,45 @@ import org.slf4j.LoggerFactory;
  * Replicates files to a quorum of the voters before the commit, so that a registered file survives the loss of any
  * minority of the disks.
  *
- * <p>A holder has verified and fsynced the bytes before it replies ({@code HoldRequests}). It promises to hold them until a round of the manifest
- * is over, also across a restart, and its {@code Collector} obeys that. A need notes the round when it begins, and counts no promise for an earlier
- * one. The registration takes effect only in the noted round. A need that still waits after a change of the voters begins again.
+ * <p>A holder has verified and fsynced the bytes before it replies ({@code HoldRequests}). It promises to hold them
+ * until a round of the manifest is over, also across a restart, and its {@code Collector} obeys that. A {@link Need},
+ * the files of one change, records the round in which it starts, and ignores promises for earlier rounds. The
+ * registration takes effect only in the recorded round. A need that is still waiting when the voters change is
+ * restarted.
  *
- * <p>Files are offered to all voters, which relay them to each other. In a group that does not relay, larger files are offered to as many
- * voters as are needed, and to another voter if one of them fails. Listeners get only {@linkplain #offer offers}: they would use this node's link before the commit,
- * and those that hang would occupy the workers that the voters need.
+ * <p>Files are offered to all voters, which relay them to each other. In a group that does not relay, larger files are
+ * offered to as many voters as are needed, and to another voter if one of them fails. Listeners get only
+ * {@linkplain #offer offers}: they would use this node's link before the commit, and those that hang would occupy the
+ * workers that the voters need.
  *
- * <p>Thread-safe. Each member has its own queues, so a slow or unreachable member delays only itself. One queue is for bulk work,
- * such as a tree, so that a single put does not wait behind thousands of files.
+ * <p>Thread-safe. Each member has its own queues, so a slow or unreachable member delays only itself. One queue is for
+ * bulk work, such as a tree, so that a single put does not wait behind thousands of files.
  */
 public final class WriteQuorum {
-    /** The workers of its scheduler, for parallel requests to hold files. Up to three of them wait for the same member. */
+    /**
+     * The number of worker threads that the scheduler needs, for parallel requests to hold files. Up to three of them
+     * wait for the same member.
+     */
     public static final int WORKERS = 24;
 
     private static final Logger LOG = LoggerFactory.getLogger(WriteQuorum.class);
     private static final int MAX_MESSAGES_PER_QUEUE = 2;
-    /** Leaves at least one message to each queue, and one of the member's four permits to the {@link Forwarder} and to other groups. */
+    /**
+     * The limit on messages in flight to one member. Each of the two queues can always send one, and one of the
+     * member's four request permits stays free for the {@link Forwarder} and other groups.
+     */
     private static final int MAX_MESSAGES_PER_MEMBER = 3;
 
     private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(10), Duration.ofSeconds(1));
-    /** A member fetches only a few files at a time, so these can be polled often. */
+    /**
+     * The pauses between polls for a file that a member is fetching. They can be short, because a member fetches only a
+     * few files at a time.
+     */
     private static final Backoff WHILE_FETCHING = new Backoff(Duration.ofMillis(10), Duration.ofMillis(100));
-    /** The pause between such polls is at most this fraction of the time that the put has waited. */
+    /**
+     * The pause between polls for a file that is being fetched is at most the put's waiting time divided by this
+     * number.
+     */
     private static final int POLL_SHARE = 8;
     /** If a voter makes no progress for this long, the file is also offered to another voter. */
     private static final Duration SLOW = Duration.ofSeconds(3);
@@ -70,7 +85,7 @@ public final class WriteQuorum {
      * When a member's queue reaches this length, finished requests are removed. Otherwise the queue of an unreachable
      * member could grow forever.
      */
-    private static final int MANY = 32_768;
+    private static final int QUEUE_CLEANUP_LENGTH = 32_768;
 
     private static final int MAX_OFFERS = 1_024;
     /** Replaces the progress timeout for a member with which no files can be exchanged. */
@@ -97,9 +112,9 @@ public final class WriteQuorum {
     private final Map<NodeId, Member> members = new HashMap<>();
     /** The needs that have not ended, the oldest first. */
     private final Set<Need> open = new LinkedHashSet<>();
-    /** See {@link #check}. */
+    /** The members with which no files can be exchanged, each with the reason. Set by {@link #check}. */
     private Map<NodeId, String> blocked = Map.of();
-    /** The first offer is being sent. */
+    /** The queue of offers. Its head is the offer that is being sent. */
     private final Deque<Offer> offers = new ArrayDeque<>();
 
     /** Sends hold requests to members. */
@@ -152,7 +167,8 @@ public final class WriteQuorum {
         /** While this is true, the need waits for silent members without a limit. */
         private BooleanSupplier hasOwnTimeout = () -> false;
 
-        // Guarded by the quorum.
+        // For each member, the latest reason why it does not hold a file. Guarded by the lock of the
+        // {@link WriteQuorum}.
         private final Map<NodeId, String> reasons = new TreeMap<>();
         private Set<NodeId> voters = Set.of();
         private long round;
@@ -161,7 +177,7 @@ public final class WriteQuorum {
         private int missing;
 
         private Batch batch = new Batch();
-        /** The last attempt of the same change, until the requests begin. */
+        /** The previous attempt of the same change. Cleared when the requests of this attempt start. */
         private @Nullable Need earlier;
 
         /**
@@ -185,7 +201,10 @@ public final class WriteQuorum {
             files.add(new Wanted(this, file, isHere));
         }
 
-        /** Makes this the next attempt of a change that has expired. Its holders only renew their promises, because another hash could outlast each round. */
+        /**
+         * Marks this need as the retry of a change whose round has ended. The earlier holders renew their promises
+         * without hashing again, because hashing a large file could take longer than every round.
+         */
         public Need after(@Nullable Need expired) {
             earlier = expired;
             return this;
@@ -256,7 +275,7 @@ public final class WriteQuorum {
         boolean isQueued = true;
         /** True from the time when the request enters this node's queue until its response or failure. */
         boolean isPending;
-        /** How often the file has left the member's queue since its last new byte. */
+        /** How often the member has started to fetch the file since it last received a new byte of it. */
         int idleTurns;
         /** True if the file was offered to another voter in place of this one. */
         boolean isReplaced;
@@ -284,8 +303,9 @@ public final class WriteQuorum {
         final Deque<HoldRequest> waiting = new ArrayDeque<>();
         int messages;
         /**
-         * True if the member has held the small files of the last full message at once, and more requests wait. Otherwise bulk work is sent one message
-         * at a time: a member that works off a backlog must get the files in the same order as its relay, and two messages can overtake each other.
+         * True if the member replied HELD for all small files of the last full message, and more requests are waiting.
+         * Otherwise bulk work is sent one message at a time: a member that works off a backlog must get the files in
+         * the same order as its relay, and two messages can overtake each other.
          */
         boolean keepsUp;
     }
@@ -296,7 +316,7 @@ public final class WriteQuorum {
         final RequestQueue bulk = new RequestQueue();
         /** The time of the member's last progress on any file. */
         long progressNanos;
-        /** The member's latest count of the bytes of all files, see {@link HoldAnswer#queued}. */
+        /** The total number of bytes that the member has pulled, as it last reported; see {@link HoldAnswer#queued}. */
         long allReceivedBytes;
         /** The time when the member last held a file of this node, or reported new bytes of one. */
         long receivedNanos;
@@ -308,7 +328,10 @@ public final class WriteQuorum {
         }
     }
 
-    /** Returns the {@link Need#held} of files on which no write depends, so {@link #check} does not report their delays. */
+    /**
+     * Replicates files on which no write depends, and returns their {@link Need#held}. {@link #check} does not report
+     * their delays.
+     */
     public CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere) {
         Need need = new Need(copies, files.size() > Protocol.MAX_HELD_FILES, false);
         files.forEach(file -> need.add(file, isHere));
@@ -348,7 +371,7 @@ public final class WriteQuorum {
     /** Returns true if a need that has not begun will send requests, unless the voters change. */
     public boolean needsOthers(Need need) {
         Set<NodeId> voters = need.files.isEmpty() ? Set.of() : membership.voters();
-        return need.files.stream().anyMatch(wanted -> copies(need, voters) > here(wanted, voters));
+        return need.files.stream().anyMatch(wanted -> copies(need, voters) > localCopies(wanted, voters));
     }
 
     /** Raises a quorum of one to two while {@code isVoterLeaving}, which must not block. */
@@ -356,7 +379,10 @@ public final class WriteQuorum {
         this.isVoterLeaving = isVoterLeaving;
     }
 
-    /** Fails the puts that the members must fetch from this node while it {@code isDrained}, which must not block. */
+    /**
+     * While {@code isDrained} returns true, fails each put whose bytes the members would have to fetch from this node.
+     * The supplier must not block.
+     */
     public void rejectPutsWhile(BooleanSupplier isDrained) {
         this.isDrained = isDrained;
     }
@@ -368,11 +394,14 @@ public final class WriteQuorum {
         return need.copies > 0 ? need.copies : voters.size() / 2 + 1;
     }
 
-    private int here(Wanted wanted, Set<NodeId> voters) {
+    private int localCopies(Wanted wanted, Set<NodeId> voters) {
         return wanted.isHere && voters.contains(self) ? 1 : 0;
     }
 
-    /** Delays each later call until {@code ready} completes, by at most {@code timeout}. Without members, a call would fail at once. */
+    /**
+     * Makes later calls of {@code hold} wait until {@code ready} completes, for at most {@code timeout}. A call would
+     * fail at once while the members are unknown.
+     */
     public void awaitFirst(CompletableFuture<?> ready, Duration timeout) {
         start = () -> {
             CompletableFuture<Boolean> waited = ready.handle((value, failure) -> true);
@@ -389,8 +418,8 @@ public final class WriteQuorum {
         Set<NodeId> voters = membership.voters();
         Batch batch = new Batch();
         List<Wanted> lacking = new ArrayList<>();
-        List<Need> met = new ArrayList<>();
-        // No worker takes the first request before the last one is in its queue.
+        List<Need> satisfied = new ArrayList<>();
+        // The lock keeps the workers from sending a message before all requests are queued.
         synchronized (this) {
             for (Need need : needs) {
                 open.add(need);
@@ -402,7 +431,7 @@ public final class WriteQuorum {
                 Map<FileToHold, Set<NodeId>> verified = takeVerified(need);
                 for (Wanted wanted : need.files) {
                     wanted.verified = verified.isEmpty() ? Set.of() : verified.getOrDefault(wanted.file, Set.of());
-                    wanted.needed = copies(need, voters) - here(wanted, voters);
+                    wanted.needed = copies(need, voters) - localCopies(wanted, voters);
                     if (!wanted.isOver()) {
                         need.missing++;
                         lacking.add(wanted);
@@ -410,12 +439,12 @@ public final class WriteQuorum {
                     }
                 }
                 if (need.missing == 0) {
-                    met.add(need);
+                    satisfied.add(need);
                 }
             }
         }
-        met.forEach(need -> need.held.complete(need.round));
-        lacking.forEach(this::failIfHopeless);
+        satisfied.forEach(need -> need.held.complete(need.round));
+        lacking.forEach(this::failIfQuorumImpossible);
         var unused = CompletableFuture.allOf(needs.stream().map(Need::held).toArray(CompletableFuture[]::new))
                 .whenComplete((all, failure) -> batch.answered.complete(null));
         return batch.answered;
@@ -475,13 +504,13 @@ public final class WriteQuorum {
             if (followVoters(wanted)) {
                 continue;
             }
-            stall = stall.isEmpty() && wanted.need.isPut ? stall(wanted) : stall;
-            failIfHopeless(wanted);
+            stall = stall.isEmpty() && wanted.need.isPut ? describeStall(wanted) : stall;
+            failIfQuorumImpossible(wanted);
         }
         return stall;
     }
 
-    private synchronized Optional<String> stall(Wanted wanted) {
+    private synchronized Optional<String> describeStall(Wanted wanted) {
         List<NodeId> idle = wanted.requests.stream()
                 .filter(request -> !wanted.holders.contains(request.member.id) && isIdle(request))
                 .map(request -> request.member.id)
@@ -510,7 +539,7 @@ public final class WriteQuorum {
         reasons.keySet().removeAll(wanted.holders);
         for (HoldRequest request : wanted.requests) {
             NodeId id = request.member.id;
-            // The reply of a healthy member may be on its way.
+            // A member is not blamed during the first seconds, because its reply may still be in flight.
             boolean isSuspect = blocked.containsKey(id)
                     || !isWithin(SLOW, wanted.need.begunNanos)
                     || !isRecent(request.progressNanos);
@@ -554,7 +583,7 @@ public final class WriteQuorum {
 
     private void enqueue(HoldRequest request) {
         RequestQueue queue = request.wanted.need.isBulk ? request.member.bulk : request.member.single;
-        if (queue.waiting.size() >= MANY) {
+        if (queue.waiting.size() >= QUEUE_CLEANUP_LENGTH) {
             queue.waiting.removeIf(other -> other.wanted.isOver());
         }
         request.isPending = true;
@@ -571,7 +600,7 @@ public final class WriteQuorum {
         }
     }
 
-    // Offers.
+    // Offers: hold requests whose result nobody waits for.
 
     private record Offer(FileToHold file, BooleanSupplier isOver) {}
 
@@ -622,7 +651,7 @@ public final class WriteQuorum {
         }
     }
 
-    // One message.
+    // Sending one message and handling its responses.
 
     private void sendMessage(Member member, RequestQueue queue) {
         List<HoldRequest> requests = take(queue);
@@ -641,15 +670,15 @@ public final class WriteQuorum {
         } catch (FetchException e) {
             LOG.debug("request to {} to hold {} files failed", member.id, requests.size(), e);
             String reason = e.kind().documentedName().replace('_', ' ');
-            // Often brief, for example while other groups have the member's permits.
+            // BUSY is often brief, for example while other groups use all of the member's request permits.
             boolean isBrief = e.kind() == FetchException.Kind.BUSY;
-            requests.forEach(request -> failed(request, reason, isBrief));
+            requests.forEach(request -> onFailure(request, reason, isBrief));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            requests.forEach(request -> failed(request, "this node is closing", false));
+            requests.forEach(request -> onFailure(request, "this node is closing", false));
         } catch (RuntimeException e) {
             log.error(LOG, "a request to {} to hold files failed unexpectedly", member.id, e);
-            requests.forEach(request -> failed(request, "an unexpected failure", false));
+            requests.forEach(request -> onFailure(request, "an unexpected failure", false));
         } finally {
             List<Batch> answered = new ArrayList<>();
             synchronized (this) {
@@ -664,7 +693,7 @@ public final class WriteQuorum {
                 queue.keepsUp = keepsUp && !queue.waiting.isEmpty();
                 wake(member, member.single);
                 wake(member, member.bulk);
-                wake(member, member.bulk); // it may have room for two messages now
+                wake(member, member.bulk); // twice, because the bulk queue may now send two messages
             }
             answered.forEach(batch -> batch.answered.complete(null));
         }
@@ -705,7 +734,7 @@ public final class WriteQuorum {
                     request.member.receivedNanos = request.member.progressNanos;
                     if (response.round() < wanted.need.round) {
                         // This promise may have expired already.
-                        again(request, BACKOFF, "its log is behind");
+                        retryLater(request, BACKOFF, "its log is behind");
                     } else {
                         boolean wasOver = wanted.isOver();
                         wanted.holders.add(request.member.id);
@@ -725,7 +754,7 @@ public final class WriteQuorum {
                         request.idleTurns++;
                         request.progressNanos = scheduler.nanoTime();
                     }
-                    again(
+                    retryLater(
                             request,
                             whileFetching(wanted.need),
                             "it has " + response.receivedBytes() + " of " + wanted.file.sizeBytes() + " bytes");
@@ -735,30 +764,33 @@ public final class WriteQuorum {
                         request.member.allReceivedBytes = response.receivedBytes();
                         request.member.progressNanos = scheduler.nanoTime();
                     }
-                    again(request, BACKOFF, "it is catching up with the log, paused or busy");
+                    retryLater(request, BACKOFF, "it is catching up with the log, paused or busy");
                 }
                 case NO_ROOM -> {
-                    again(request, BACKOFF, "its disk has no room");
-                    replace(request);
+                    retryLater(request, BACKOFF, "its disk has no room");
+                    tryAnotherVoter(request);
                 }
                 case NOT_WANTED -> {
                     wanted.need.reasons.put(request.member.id, "its filter excludes the file");
                     request.isRejected = true;
-                    replace(request);
+                    tryAnotherVoter(request);
                 }
             }
             if (scheduler.nanoTime() - request.progressNanos >= SLOW.toNanos()) {
-                replace(request);
+                tryAnotherVoter(request);
             }
         }
         if (isDone) {
             wanted.need.held.complete(wanted.need.round);
         } else {
-            failIfHopeless(wanted);
+            failIfQuorumImpossible(wanted);
         }
     }
 
-    /** Pauses that double would add half of the time of a short fetch. */
+    /**
+     * Limits the pause between polls to a fraction of the time waited. Plain doubling would make a short fetch take
+     * about 50% longer.
+     */
     private Backoff whileFetching(Need need) {
         long shareNanos = (scheduler.nanoTime() - need.begunNanos) / POLL_SHARE;
         long maxNanos = Math.min(shareNanos, WHILE_FETCHING.max().toNanos());
@@ -767,16 +799,16 @@ public final class WriteQuorum {
                 Duration.ofNanos(Math.max(maxNanos, WHILE_FETCHING.first().toNanos())));
     }
 
-    private void failed(HoldRequest request, String why, boolean isBrief) {
+    private void onFailure(HoldRequest request, String why, boolean isBrief) {
         synchronized (this) {
             request.pause = isBrief ? request.pause : BACKOFF.max();
-            again(request, BACKOFF, why);
-            replace(request);
+            retryLater(request, BACKOFF, why);
+            tryAnotherVoter(request);
         }
-        failIfHopeless(request.wanted);
+        failIfQuorumImpossible(request.wanted);
     }
 
-    private void again(HoldRequest request, Backoff backoff, String why) {
+    private void retryLater(HoldRequest request, Backoff backoff, String why) {
         request.isPending = false;
         request.wanted.need.reasons.put(request.member.id, why);
         request.pause = backoff.after(request.pause);
@@ -789,7 +821,7 @@ public final class WriteQuorum {
         });
     }
 
-    private void replace(HoldRequest request) {
+    private void tryAnotherVoter(HoldRequest request) {
         if (!request.isReplaced) {
             request.isReplaced = true;
             requestNextVoter(request.wanted);
@@ -797,7 +829,7 @@ public final class WriteQuorum {
     }
 
     /** Fails the need if the file can no longer reach its quorum. */
-    private void failIfHopeless(Wanted wanted) {
+    private void failIfQuorumImpossible(Wanted wanted) {
         boolean isUnserved = wanted.need.isPut && isDrained.getAsBoolean();
         boolean hasOwnTimeout = wanted.need.hasOwnTimeout.getAsBoolean();
         if (hasOwnTimeout && !membership.members().contains(self)) {
@@ -812,12 +844,14 @@ public final class WriteQuorum {
                 possible += counts ? 1 : 0;
             }
             if (!wanted.isOver() && possible < wanted.needed) {
-                int here = here(wanted, need.voters);
+                int localCopies = localCopies(wanted, need.voters);
                 // If the group is too small, no member is at fault.
-                Map<NodeId, String> reasons = here + wanted.needed > need.voters.size() ? Map.of() : reasons(wanted);
+                Map<NodeId, String> reasons =
+                        localCopies + wanted.needed > need.voters.size() ? Map.of() : reasons(wanted);
                 failure = isUnserved
                         ? drained(wanted.file)
-                        : new TooFewCopiesException(wanted.file.path(), here + wanted.needed, here + possible, reasons);
+                        : new TooFewCopiesException(
+                                wanted.file.path(), localCopies + wanted.needed, localCopies + possible, reasons);
             }
         }
         if (failure != null && !followVoters(wanted)) {

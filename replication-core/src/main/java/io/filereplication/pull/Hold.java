@@ -23,7 +23,7 @@ final class Hold {
     final long createdNanos;
     long requestedNanos;
     boolean isRunning;
-    /** Completes when the pull is done with this request. */
+    /** Completes when the pull has finished or dropped this request. */
     final CompletableFuture<Outcome> ended = new CompletableFuture<>();
 
     /**

@@ -44,13 +44,22 @@ import org.slf4j.LoggerFactory;
  */
 final class HoldRequests {
     private static final Logger LOG = LoggerFactory.getLogger(HoldRequests.class);
-    /** The store and the wire name a file by an entry. This version in it says that the file is not registered. */
+    /**
+     * The placeholder version of a file that is not registered yet. The store and the protocol identify every file by a
+     * {@link FileEntry}, which needs a version.
+     */
     private static final Lsn UNREGISTERED = new Lsn(0, 0);
 
     private static final int MAX_REMEMBERED = 4 * Pulls.MAX_HOLDS;
-    /** A response waits this long for its batches, or for the end of an upload, which spares the polls on a fast link. */
+    /**
+     * How long a response may wait for a batch of small files, or the last chunks of an upload, to arrive. On a fast
+     * link, the requester then need not poll.
+     */
     private static final Duration MAX_WAIT = Duration.ofMillis(500);
-    /** A put is remembered this long after its last request. With protocol version 1, a later put may be taken for it. */
+    /**
+     * A put is remembered this long after its last request. With protocol version 1, a later put may be mistaken for
+     * it.
+     */
     private static final Duration WAIT_TIMEOUT = Duration.ofMinutes(5);
 
     private final PullParts parts;
@@ -62,7 +71,10 @@ final class HoldRequests {
      */
     private final Map<Put, Wait> waits = new LinkedHashMap<>(16, 0.75f, true);
 
-    /** The requesters for whose upload a response waits. Only one does, because two would occupy both requests for their small puts. */
+    /**
+     * The requesters that have a request waiting for the end of an upload. Only one request of each may wait, because
+     * two would block both messages that the requester has for its small puts.
+     */
     private final Set<NodeId> awaitingUpload = ConcurrentHashMap.newKeySet();
 
     /** Identifies a put; see {@link FileToHold#putAt}. */
@@ -75,11 +87,14 @@ final class HoldRequests {
     /** The state of a put between its requests. */
     private static final class Wait {
         final long sinceNanos;
-        /** The progress of the work that was running when the put arrived. The origin sees progress only in a growing count. */
+        /**
+         * The bytes processed by the hold or pull that was already running when the put arrived. They are added to
+         * later reports, because the origin recognizes progress only by a growing count.
+         */
         final AtomicLong earlierBytes = new AtomicLong();
 
         long requestedNanos;
-        /** The last hold that counts for this put. */
+        /** The latest hold that started after this put arrived, so that its hash is valid for the put. */
         @Nullable
         Hold hold;
 
@@ -88,14 +103,17 @@ final class HoldRequests {
         }
     }
 
-    /** One file of one request. The thread of the request and its calls of the owner use it in turns. */
+    /** One file of one request. The request's thread and the owner use it alternately, never concurrently. */
     private static final class Item {
         final FileEntry entry;
         final FileToHold file;
         final Put put;
         /** Replaced by the remembered state, if the put has requested the file before. */
         Wait wait;
-        /** The hold that waits or runs for this file. It differs from that of the wait if it began before this put. */
+        /**
+         * The queued or running hold of this file. It differs from {@code wait.hold} if it started before this put
+         * arrived.
+         */
         @Nullable
         Hold hold;
         /** The hold that has failed since the last request. */
@@ -123,10 +141,10 @@ final class HoldRequests {
             wait = new Wait(nowNanos);
         }
 
-        void await(Hold own, long nowNanos) {
-            hold = own;
-            wait.hold = own;
-            own.requestedNanos = nowNanos;
+        void await(Hold ownHold, long nowNanos) {
+            hold = ownHold;
+            wait.hold = ownHold;
+            ownHold.requestedNanos = nowNanos;
         }
 
         boolean isOpen() {
@@ -150,8 +168,8 @@ final class HoldRequests {
                 .map(file -> new Item(requester, file, parts.nanoTime()))
                 .toList();
         for (Item item : items) {
-            boolean canJudge = !item.file.isUpload() || parts.selection().canJudge(item.entry);
-            item.response = canJudge && willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
+            boolean canApplyFilter = !item.file.isUpload() || parts.selection().canJudge(item.entry);
+            item.response = canApplyFilter && willKeep(item.entry) ? null : HoldAnswer.NOT_WANTED;
             if (item.file.isUpload() && item.isOpen()) {
                 item.response = owner.call(() -> pulls.prefetches.onOffered(item.entry, item.file.sizeBytes()));
             }
@@ -168,7 +186,7 @@ final class HoldRequests {
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
             Pulls.Started direct = missing.isEmpty() ? null : owner.call(() -> begin(missing));
             if (direct != null) {
-                pulls.run(direct); // their put should not wait for a batch that shares its request
+                pulls.run(direct); // these files should not wait for a batch in the same request
             } else if (items.size() == 1 && items.get(0).endsUpload && awaitingUpload.add(requester)) {
                 try {
                     await(items);
@@ -214,7 +232,10 @@ final class HoldRequests {
         return verified;
     }
 
-    /** A put of registered content leaves the entry its origin, which keeps the file despite its filter. */
+    /**
+     * Returns true if this node would keep the file after its registration. A put of already registered content does
+     * not change the entry's origin, and an origin keeps its files regardless of its filter.
+     */
     private boolean willKeep(FileEntry entry) {
         return parts.selection().wants(entry)
                 || Stream.ofNullable(parts.manifest().get(entry.path()))
@@ -231,7 +252,10 @@ final class HoldRequests {
         }
     }
 
-    /** Gives each file a pull. Returns the job of the small files if they are few, or null. On the owner. */
+    /**
+     * Creates a pull for each file. If the small files are too few for a batch, returns their job for the request's
+     * thread to run, otherwise null. Runs on the owner.
+     */
     private Pulls.@Nullable Started begin(List<Item> missing) {
         boolean isBatch = Chain.isRelayed(missing.stream()
                 .filter(Item::isSmall)

@@ -49,11 +49,14 @@ final class Prefetches {
     private static final Logger LOG = LoggerFactory.getLogger(Prefetches.class);
     /** At most this many bytes are requested and not received, which bounds the memory. */
     private static final long WINDOW_BYTES = 4L * PrefixDigests.CHUNK_BYTES;
-    /** This many times the prefetched bytes must stay available. An upload may fail, so it must not make the trash or another put give way. */
+    /**
+     * A prefetch continues only while the free space is this many times the prefetched bytes. An upload may fail, so it
+     * must not take space from the trash or from another put.
+     */
     private static final int SPACE_FACTOR = 4;
-    /** Bytes are deleted after this time without an offer, unless a pull waits for its worker. */
+    /** Prefetched bytes are deleted after this time without an offer, unless a pull of the file is queued. */
     private static final Duration OFFER_TIMEOUT = Forwarder.REPEAT.multipliedBy(5);
-    /** A pull waits this long for the chunks that are on their way. */
+    /** A pull that takes over a prefetch waits this long for the chunks in flight. */
     private static final Duration LAST_STEP_TIMEOUT = Duration.ofSeconds(2);
 
     private static final Duration RELAY_POLL = Duration.ofMillis(10);
@@ -66,7 +69,7 @@ final class Prefetches {
     private final Predicate<FileEntry> hasPull;
     /** The prefetches that have not ended. Only the owner uses this map. */
     private final Map<Key, Prefetch> current = new HashMap<>();
-    /** These, and the ended ones that still have a file. */
+    /** The current prefetches, and the ended ones whose partial file is still open. */
     private final Set<Prefetch> open = ConcurrentHashMap.newKeySet();
 
     private record Key(NodeId origin, FilePath path) {
@@ -75,7 +78,7 @@ final class Prefetches {
         }
     }
 
-    /** {@code hasPull} tells if a pull has the path and the origin of an entry. */
+    /** {@code hasPull} tests if a pull exists with the same path and origin as a given entry. */
     Prefetches(PullParts parts, BooleanSupplier isStopped, Predicate<FileEntry> hasPull) {
         this.parts = parts;
         this.fetcher = parts.peers().fetcher();
@@ -110,7 +113,10 @@ final class Prefetches {
         return prefetch.hasFailed ? HoldAnswer.NOT_WANTED : HoldAnswer.fetching(prefetch.receivedBytes);
     }
 
-    /** A step that runs goes on to the new end, so that its requests overlap. */
+    /**
+     * Starts to fetch the next offered chunks. A fetch that is already running is extended instead, so that its
+     * requests stay pipelined.
+     */
     private void startStep(Prefetch prefetch) {
         long before = prefetch.receivedBytes;
         long end = Math.min(prefetch.offeredBytes, before + WINDOW_BYTES);
@@ -120,7 +126,7 @@ final class Prefetches {
         }
     }
 
-    /** Starts the steps that are due. Runs after each event. */
+    /** Starts or extends the fetch of each upload that has new chunks. Runs after each event on the owner. */
     void startWork() {
         current.values().forEach(this::startStep);
     }
@@ -168,8 +174,8 @@ final class Prefetches {
      * @param onBehind gets the relays that did not prefetch these bytes. They have yet to fetch them, so the pull should not wait for them
      */
     ResumableFile receive(FileEntry entry, Consumer<Set<NodeId>> onBehind) throws StorageException {
-        boolean mayHaveOne = !open.isEmpty() && entry.sizeBytes() >= PrefixDigests.CHUNK_BYTES;
-        Prefetch prefetch = mayHaveOne ? owner.call(() -> take(entry)) : null;
+        boolean mayHavePrefetch = !open.isEmpty() && entry.sizeBytes() >= PrefixDigests.CHUNK_BYTES;
+        Prefetch prefetch = mayHavePrefetch ? owner.call(() -> take(entry)) : null;
         ResumableFile continued = prefetch == null ? null : prefetch.continueAs(entry, onBehind);
         return continued != null ? continued : new ResumableFile(parts.files().receive(entry));
     }
@@ -177,14 +183,14 @@ final class Prefetches {
     /** Deletes all prefetched bytes. Call this after the owner has closed. */
     void close() {
         for (Prefetch prefetch : open) {
-            if (prefetch.lock.tryLock()) { // a worker may hang in the disk
+            if (prefetch.lock.tryLock()) { // does not wait, because a worker may hang in disk I/O
                 prefetch.closeAndUnlock();
             }
         }
     }
 
-    /** On a worker. */
-    private boolean leavesSpace() {
+    /** Returns true if the disk has enough free space to continue prefetching. Runs on a worker. */
+    private boolean hasEnoughFreeSpace() {
         long prefetched =
                 open.stream().mapToLong(prefetch -> prefetch.receivedBytes).sum();
         try {
@@ -195,13 +201,13 @@ final class Prefetches {
         }
     }
 
-    /** One upload on this node. */
+    /** The state of the prefetch of one upload. */
     private final class Prefetch {
         final FileEntry upload;
         final Chain chain;
         final Owner.Slot worker = owner.newSlot();
 
-        // The owner writes these.
+        // Only the owner writes the next five fields.
         long offeredNanos;
         long offeredBytes;
         volatile long end;
@@ -212,7 +218,7 @@ final class Prefetches {
         final Lock lock = parts.scheduler().newLock();
 
         final Set<NodeId> failedRelays = new HashSet<>();
-        /** The relays that never began, for example because of their filter. */
+        /** The relays that never started to prefetch this upload, for example because their filter excludes it. */
         final Set<NodeId> withoutPrefetch = new HashSet<>();
 
         long waitsSinceNanos;
@@ -258,7 +264,7 @@ final class Prefetches {
 
         /** Returns false if the peer has not sent all bytes. */
         private boolean fetch(NodeId peer) throws StorageException, InterruptedException {
-            long begun = parts.nanoTime();
+            long startNanos = parts.nanoTime();
             while (true) {
                 FetchOutcome outcome =
                         fetcher.fetch(peer, List.of(item(peer).upTo(() -> end))).get(0);
@@ -282,7 +288,8 @@ final class Prefetches {
                         && receivedBytes == 0
                         && !peer.equals(upload.originNodeId());
                 boolean mayStillBegin = hasNotBegun
-                        && parts.nanoTime() - begun < chain.grace(peer, begun).toNanos();
+                        && parts.nanoTime() - startNanos
+                                < chain.grace(peer, startNanos).toNanos();
                 if (!mayStillBegin || isEnded || chain.feeds(peer, upload.originNodeId())) {
                     if (kind != FetchException.Kind.BUSY) {
                         failedRelays.add(peer);
@@ -310,12 +317,15 @@ final class Prefetches {
                         chain.prefetched(peer, parts.nanoTime() - waitsSinceNanos);
                         waitsSinceNanos = parts.nanoTime();
                         parts.counters().bytesFrom(peer, bytes);
-                        lacksSpace |= receivedBytes % WINDOW_BYTES == 0 && !leavesSpace();
+                        lacksSpace |= receivedBytes % WINDOW_BYTES == 0 && !hasEnoughFreeSpace();
                     },
                     () -> lacksSpace || owner.isClosed() || (isEnded && parts.nanoTime() - cancelNanos >= 0));
         }
 
-        /** Returns the partial file of {@code entry} with the prefetched bytes; null if there are none, or a peer doubts them. */
+        /**
+         * Returns the partial file of {@code entry} with the prefetched bytes; null if there are none, or a peer has
+         * reported them as corrupt.
+         */
         @Nullable
         ResumableFile continueAs(FileEntry entry, Consumer<Set<NodeId>> onBehind) throws StorageException {
             lock.lock();

@@ -56,13 +56,13 @@ final class PullAttempt {
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
-    // The findings.
+    // The next three fields are passed on to the next attempt, as Job.Findings.
     private final Set<NodeId> sentBadBytes;
     private final Set<NodeId> withoutFile;
     private boolean fromPeer;
 
     private int peerIndex;
-    /** True if the last request found a relay that has not begun yet. */
+    /** True if the last request went to a relay that has not started to receive the file. */
     private boolean awaitsRelay;
 
     private @Nullable ResumableFile file;
@@ -92,10 +92,10 @@ final class PullAttempt {
         this.relaying = routes != null && isRelayed
                 ? new Relaying(routes, parts.scheduler(), parts.owner(), entry, candidates)
                 : null;
-        this.peers = badBytesLast(relaying == null ? candidates : relaying.peers());
+        this.peers = withCorruptSendersLast(relaying == null ? candidates : relaying.peers());
     }
 
-    private List<NodeId> badBytesLast(List<NodeId> candidates) {
+    private List<NodeId> withCorruptSendersLast(List<NodeId> candidates) {
         return sentBadBytes.isEmpty()
                 ? candidates
                 : candidates.stream()
@@ -103,9 +103,9 @@ final class PullAttempt {
                         .toList();
     }
 
-    // Step 1: this node's disk.
+    // Step 1: check this node's disk.
 
-    /** Ends the attempt if the file may be at its path. */
+    /** Ends the attempt if the file is already at its path, or if a file there must be hashed first. */
     void lookUp() {
         try {
             LocalFiles.Presence presence = parts.files().lookUp(entry);
@@ -145,7 +145,7 @@ final class PullAttempt {
 
     private void passOver(Set<NodeId> relays) {
         if (relaying != null) {
-            peers = badBytesLast(relaying.passOver(relays));
+            peers = withCorruptSendersLast(relaying.passOver(relays));
         }
     }
 
@@ -156,14 +156,14 @@ final class PullAttempt {
     }
 
     private void resume() throws StorageException, InterruptedException {
-        long begun = parts.nanoTime();
+        long startNanos = parts.nanoTime();
         OptionalLong hashed = file().position() > 0 ? OptionalLong.of(0) : file().resume(this::isStopped);
         if (hashed.isEmpty()) {
             end(Verdict.BUSY, "cancelled while its partial file was hashed");
             return;
         }
         if (hashed.getAsLong() > 0) {
-            parts.counters().time(begun, (timings, took) -> timings.verified(hashed.getAsLong(), took));
+            parts.counters().time(startNanos, (timings, elapsed) -> timings.verified(hashed.getAsLong(), elapsed));
         }
         if (file().isComplete()) {
             parts.counters().resumed(entry.sizeBytes());
@@ -186,8 +186,8 @@ final class PullAttempt {
         }
     }
 
-    // Step 2: the peers. A peer that fails or dies is followed by the next one, which continues after the last verified
-    // chunk.
+    // Step 2: fetch from the peers. A peer that fails or dies is followed by the next one, which continues after the
+    // last verified chunk.
 
     /** The peer to try next; null if none is left. */
     @Nullable
@@ -196,8 +196,8 @@ final class PullAttempt {
     }
 
     /**
-     * Sends one request to the next peer of the first attempt, for all attempts that have this peer next. Afterwards each of them has
-     * ended, has another peer, or starts again from zero.
+     * Takes the next peer of the first attempt, and fetches from it for all attempts whose next peer is the same.
+     * Afterwards each of these attempts has ended, has moved on to another peer, or will retry this peer.
      *
      * @param open the attempts for one large file or for several small ones
      */
@@ -225,7 +225,7 @@ final class PullAttempt {
         long[] offsets = attempts.stream()
                 .mapToLong(attempt -> attempt.file().partial().length())
                 .toArray();
-        long begun = parts.nanoTime();
+        long startNanos = parts.nanoTime();
         List<FetchOutcome> outcomes;
         try (Relaying.Review review = review(peer, attempts)) {
             List<FetchItem> items = new ArrayList<>(attempts.size());
@@ -239,7 +239,7 @@ final class PullAttempt {
             parts.counters().transferEnded(attempts.get(0).entry);
         }
         long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
-        parts.counters().time(begun, (timings, took) -> timings.fetched(peer, outcomes.size(), bytes, took));
+        parts.counters().time(startNanos, (timings, elapsed) -> timings.fetched(peer, outcomes.size(), bytes, elapsed));
         for (int i = 0; i < attempts.size(); i++) {
             attempts.get(i).handleOutcome(peer, offsets[i], outcomes.get(i));
         }
@@ -251,7 +251,10 @@ final class PullAttempt {
         }
     }
 
-    /** Begins the review of the largest relayed file; null if no file is relayed. */
+    /**
+     * Starts the periodic check for a better source, based on the largest relayed file. Returns null if no file is
+     * relayed.
+     */
     private static Relaying.@Nullable Review review(NodeId peer, List<PullAttempt> attempts) {
         FileEntry last = attempts.get(attempts.size() - 1).entry;
         return attempts.stream()
@@ -286,7 +289,10 @@ final class PullAttempt {
         }
     }
 
-    /** After a failure, one peer at a time sends the file, so that a second failure has one cause. */
+    /**
+     * Returns the peers that share the fetch of a large file, or null for a single peer. After a failure, only one peer
+     * is used at a time, so that a second failure can be attributed to it.
+     */
     private @Nullable Stripes stripes(NodeId peer) {
         if (routes == null || PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
             return null;
@@ -320,7 +326,7 @@ final class PullAttempt {
             }
             switch (why.kind()) {
                 case CANCELLED -> end(Verdict.BUSY, "cancelled during the fetch");
-                case CHECKSUM_MISMATCH -> mismatch(sender(peer), String.valueOf(why.getMessage()));
+                case CHECKSUM_MISMATCH -> onChecksumMismatch(sender(peer), String.valueOf(why.getMessage()));
                 case UNREACHABLE, BUSY, FILE_NOT_ON_PEER, BAD_OFFSET, AUTHENTICATION, UNSUPPORTED_VERSION ->
                     peerFailed(peer, why.kind()); // a dead or silent peer is unreachable
             }
@@ -328,7 +334,7 @@ final class PullAttempt {
             parts.counters().fileFrom(sender(peer));
             endComplete(file().digests());
         } else {
-            mismatch(sender(peer), "the checksum of the whole file is wrong");
+            onChecksumMismatch(sender(peer), "the checksum of the whole file is wrong");
         }
     }
 
@@ -337,7 +343,7 @@ final class PullAttempt {
         FetchException.Kind kind = failure.reason().kind();
         if (kind == FetchException.Kind.CANCELLED && chain.hasBetterSource()) {
             parts.counters().add(PullNumber.REROUTED);
-            peers = badBytesLast(chain.reroute());
+            peers = withCorruptSendersLast(chain.reroute());
             peerIndex = 0;
             return true;
         }
@@ -365,24 +371,26 @@ final class PullAttempt {
         }
     }
 
-    private void mismatch(NodeId peer, String why) throws InterruptedException {
+    private void onChecksumMismatch(NodeId peer, String why) throws InterruptedException {
         parts.counters().failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
         parts.log().failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
         if (stripes != null || (relaying != null && relaying.isRelay(peer))) {
-            // The next peer compares its prefix digest with the earlier chunks before it continues them.
+            // Keeps the earlier chunks, which are checked against the next peer's prefix digest before the fetch
+            // resumes.
             closePartial();
         } else {
             discardPartial();
         }
         if (!sentBadBytes.add(peer)) {
-            // The others may have a good copy by now. Otherwise this peer would end every later attempt.
+            // This peer sent corrupt bytes again, so the other suspects are cleared: they may have a good copy by now.
+            // Otherwise every later attempt would fail at this peer.
             sentBadBytes.retainAll(Set.of(peer));
         }
         end(Verdict.FAILED, peer + " sent corrupt bytes");
         fetcher.reportMismatch(peer, entry);
     }
 
-    // Step 3: the verdict.
+    // Step 3: decide the result of the attempt.
 
     private void endWithoutPeers() {
         String summary = peerFailures.entrySet().stream()

@@ -30,8 +30,11 @@ final class Relaying {
 
     private List<NodeId> relays = List.of();
     private Set<NodeId> passedOver = Set.of();
-    /** When a relay first lacked the file; null before. The start of the fetch would not do, because its other files may take long. */
-    private @Nullable Long lackedNanos;
+    /**
+     * The time at which a relay first reported the file as missing, or null. The wait for a relay counts from here,
+     * because the other files of the same fetch may take long.
+     */
+    private @Nullable Long firstMissingNanos;
 
     private Duration pause = Duration.ZERO;
     private Races.@Nullable Leg leg;
@@ -65,16 +68,19 @@ final class Relaying {
         return relays.contains(peer);
     }
 
-    /** Returns true if {@code peer} lacks the file, but is a relay that may still begin. */
+    /**
+     * Called when {@code peer} lacks the file. Returns true if the peer is a relay whose time to start receiving the
+     * file has not run out.
+     */
     boolean awaitsBegin(NodeId peer) {
         if (!isRelay(peer) || routes.chain().feeds(peer, entry.originNodeId())) {
             return false;
         }
-        if (lackedNanos == null) {
-            lackedNanos = scheduler.nanoTime();
+        if (firstMissingNanos == null) {
+            firstMissingNanos = scheduler.nanoTime();
         }
-        if (scheduler.nanoTime() - lackedNanos
-                >= routes.chain().grace(peer, lackedNanos).toNanos()) {
+        if (scheduler.nanoTime() - firstMissingNanos
+                >= routes.chain().grace(peer, firstMissingNanos).toNanos()) {
             if (peer.equals(relays.get(0))) {
                 routes.chain().didNotBegin(peer);
             }
@@ -83,7 +89,7 @@ final class Relaying {
         return true;
     }
 
-    /** Sleeps before the next request to a relay that has not begun. */
+    /** Sleeps before the next request to a relay that has not started to receive the file. */
     void pause() throws InterruptedException {
         pause = POLL.after(pause);
         scheduler.sleep(pause);
@@ -100,18 +106,18 @@ final class Relaying {
         return review.leg;
     }
 
-    /** Returns true if a review has ended the last leg. */
+    /** Returns true if a review has found a better source than that of the latest fetch. */
     boolean hasBetterSource() {
         return leg != null && leg.hasBetterSource();
     }
 
-    /** Chooses the peers again, because a review has ended the leg. */
+    /** Chooses the peers again, after a review has found a better source. */
     List<NodeId> reroute() {
         legs++;
         return peers();
     }
 
-    /** Reviews one leg periodically. */
+    /** Checks periodically during one fetch if another member would be a better source. */
     final class Review implements AutoCloseable {
         private final Races.Leg leg;
         private volatile Scheduler.Cancellable timer;
