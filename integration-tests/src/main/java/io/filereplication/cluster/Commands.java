@@ -59,10 +59,10 @@ public final class Commands implements AutoCloseable {
 
     /** Generates the secret that all nodes share. */
     public Commands(Path home) throws IOException, InterruptedException {
-        this(home, ClassArchive.options(builtJar()));
+        this(home, NodeClassArchive.options(builtJar()));
     }
 
-    /** Starts the JVMs with these options, instead of those for the {@link ClassArchive}. */
+    /** Starts the JVMs with these options, instead of those for the {@link NodeClassArchive}. */
     public Commands(Path home, List<String> javaOptions) throws IOException, InterruptedException {
         this(home, javaOptions, Map.of());
     }
@@ -81,10 +81,10 @@ public final class Commands implements AutoCloseable {
         run("secret", "generate", home.resolve("secret").toString()).succeeds();
     }
 
-    /** The command-line jar of this build. The {@link ClassArchive} lies beside it. */
+    /** The command-line jar of this build. The {@link NodeClassArchive} lies beside it. */
     public static Path archivedJar() throws IOException, InterruptedException {
         Path jar = builtJar();
-        ClassArchive.options(jar);
+        NodeClassArchive.options(jar);
         return jar;
     }
 

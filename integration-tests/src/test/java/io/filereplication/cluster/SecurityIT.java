@@ -171,7 +171,7 @@ class SecurityIT {
 
     /** Opens a session from node 3 to node 1. */
     private ClientSession sayHello(Parameters tls, ClusterSecrets secrets) throws Exception {
-        return new Hello(NodeId.of("n3"), secrets, tls)
+        return new SessionProbe(NodeId.of("n3"), secrets, tls)
                 .sayTo(cluster.peer(1), cluster.group().getGroupId());
     }
 

@@ -62,7 +62,7 @@ class StalledReaderIT {
                         .setDataStreamAddress(proxy.address())
                         .build();
                 RaftGroupId group = cluster.group().getGroupId();
-                ClientSession session = new Hello(NodeId.of("n2"), TestCluster.secrets(), new Parameters())
+                ClientSession session = new SessionProbe(NodeId.of("n2"), TestCluster.secrets(), new Parameters())
                         .sayTo(cluster.peer(1), group);
                 List<PeerTransport.Response> answers = new ArrayList<>();
                 try (DataConnections connections = new DataConnections(

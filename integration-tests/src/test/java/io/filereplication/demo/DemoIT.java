@@ -87,7 +87,7 @@ class DemoIT {
     @Test
     void noFileIsLostWhenItsOriginLosesItsDiskAtOnce() throws Exception {
         try (Commands nodes = new Commands(home)) {
-            assertThat(new Losses(out).run(nodes, 4, 3))
+            assertThat(new LossCampaign(out).run(nodes, 4, 3))
                     .as(said.toString(StandardCharsets.UTF_8))
                     .isZero();
         }

@@ -10,7 +10,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.cluster.FreePorts;
-import io.filereplication.cluster.Hello;
+import io.filereplication.cluster.SessionProbe;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.plugin.FileReplicationPlugin;
@@ -180,7 +180,7 @@ class CountingServerIT {
     private ClientSession hello(int asking, RaftGroupId group, int asked) throws Exception {
         NodeId self = NodeId.of(peers.get(asking).getId().toString());
         ClusterSecrets secrets = ClusterSecrets.of("test", SECRET);
-        return new Hello(self, secrets, FileReplicationPlugin.tlsParameters(secrets, ""))
+        return new SessionProbe(self, secrets, FileReplicationPlugin.tlsParameters(secrets, ""))
                 .sayTo(peers.get(asked), group);
     }
 

@@ -56,13 +56,13 @@ class GroupCampaignIT {
     }
 
     private void run(long seed, int length) throws Exception {
-        var habits =
-                new Server.Habits(!Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0, seed % 5 == 0);
+        var habits = new MultiGroupServer.Habits(
+                !Boolean.getBoolean("groups.plain"), (seed & 1) != 0, (seed & 2) != 0, seed % 5 == 0);
         Program program =
                 new Program(Files.createDirectory(directory.toRealPath().resolve("seed-" + seed)), habits);
-        try (Rules rules = new Rules(program)) {
+        try (GroupChecks rules = new GroupChecks(program)) {
             program.start();
-            for (Step step : Plan.of(seed, length)) {
+            for (GroupStep step : GroupPlan.of(seed, length)) {
                 LOG.info("Seed {}: {}", seed, step);
                 take(step, program, rules);
             }
@@ -72,9 +72,9 @@ class GroupCampaignIT {
         LOG.info("Seed {} passed", seed);
     }
 
-    private static void take(Step step, Program program, Rules rules) {
+    private static void take(GroupStep step, Program program, GroupChecks rules) {
         try {
-            if (step instanceof Step.Check) {
+            if (step instanceof GroupStep.Check) {
                 rules.check();
             } else {
                 program.take(step);

@@ -38,7 +38,7 @@ import org.apache.ratis.util.function.CheckedFunction;
 final class Program {
     private static final int REPLY_TIMEOUT_SECONDS = 5;
 
-    final List<Server> servers;
+    final List<MultiGroupServer> servers;
     final List<Group> groups = new ArrayList<>();
     final boolean hasFiles;
     private final Path directory;
@@ -59,51 +59,51 @@ final class Program {
         }
     }
 
-    Program(Path directory, Server.Habits habits) {
+    Program(Path directory, MultiGroupServer.Habits habits) {
         this.directory = directory;
         hasFiles = habits.hasFiles();
-        servers = IntStream.range(0, Plan.SERVERS)
-                .mapToObj(number -> new Server(number, directory, habits))
+        servers = IntStream.range(0, GroupPlan.SERVERS)
+                .mapToObj(number -> new MultiGroupServer(number, directory, habits))
                 .toList();
     }
 
     void start() throws IOException {
-        for (Server server : servers) {
+        for (MultiGroupServer server : servers) {
             server.start();
         }
     }
 
-    void take(Step step) throws IOException {
-        if (step instanceof Step.Create create) {
+    void take(GroupStep step) throws IOException {
+        if (step instanceof GroupStep.Create create) {
             groups.add(new Group(new Layout(create.voters())));
             addToMembers(groups.get(create.group()));
-        } else if (step instanceof Step.Join join) {
+        } else if (step instanceof GroupStep.Join join) {
             join(groups.get(join.group()), join.server(), join.asListener());
-        } else if (step instanceof Step.Leave leave) {
+        } else if (step instanceof GroupStep.Leave leave) {
             leave(groups.get(leave.group()), leave.server(), leave.keepsDirectory());
-        } else if (step instanceof Step.Delete delete) {
+        } else if (step instanceof GroupStep.Delete delete) {
             delete(groups.get(delete.group()), delete.keepsDirectory());
-        } else if (step instanceof Step.AddAgain again) {
+        } else if (step instanceof GroupStep.AddAgain again) {
             addToMembers(groups.get(again.group()));
-        } else if (step instanceof Step.Put put) {
+        } else if (step instanceof GroupStep.Put put) {
             awaitPut(groups.get(put.group()));
-        } else if (step instanceof Step.Stop stop) {
+        } else if (step instanceof GroupStep.Stop stop) {
             servers.get(stop.server()).stop();
         } else {
-            restart(((Step.Start) step).server());
+            restart(((GroupStep.Start) step).server());
         }
     }
 
     private void addToMembers(Group group) throws IOException {
         group.layout.isDeleted = false;
-        for (Server member : membersOf(group)) {
+        for (MultiGroupServer member : membersOf(group)) {
             member.add(withPeers(group));
         }
         work(group);
     }
 
     private void join(Group group, int number, boolean asListener) throws IOException {
-        Server server = servers.get(number);
+        MultiGroupServer server = servers.get(number);
         Trees.delete(server.directoryOf(group.id));
         group.layout.add(number, asListener);
         server.add(asListener ? withPeers(group) : RaftGroup.valueOf(group.id));
@@ -112,7 +112,7 @@ final class Program {
     }
 
     private void leave(Group group, int number, boolean keepsDirectory) throws IOException {
-        List<Server> before = membersOf(group);
+        List<MultiGroupServer> before = membersOf(group);
         group.layout.remove(number);
         configure(group, before);
         servers.get(number).remove(group.id, keepsDirectory);
@@ -121,13 +121,13 @@ final class Program {
 
     private void delete(Group group, boolean keepsDirectory) throws IOException {
         group.layout.isDeleted = true;
-        for (Server member : membersOf(group)) {
+        for (MultiGroupServer member : membersOf(group)) {
             member.remove(group.id, keepsDirectory);
         }
         if (!keepsDirectory) {
             group.writes = 0;
             // The log of a former member must not meet the new log of this group.
-            for (Server server : servers) {
+            for (MultiGroupServer server : servers) {
                 Trees.delete(server.directoryOf(group.id));
             }
         }
@@ -135,7 +135,7 @@ final class Program {
 
     /** Ratis starts each group whose directory it finds, so the program removes such groups again. */
     private void restart(int number) throws IOException {
-        Server server = servers.get(number);
+        MultiGroupServer server = servers.get(number);
         server.start();
         for (Group group : groups) {
             if (!group.layout.livesOn(number) && Files.exists(server.directoryOf(group.id))) {
@@ -146,7 +146,7 @@ final class Program {
 
     private void work(Group group) {
         if (hasFiles) {
-            Server writer = nextWriter(group);
+            MultiGroupServer writer = nextWriter(group);
             var unused = background.submit(() -> put(writer, group));
         }
         write(group);
@@ -167,7 +167,7 @@ final class Program {
                         .build()));
     }
 
-    private void configure(Group group, List<Server> candidates) {
+    private void configure(Group group, List<MultiGroupServer> candidates) {
         List<RaftPeer> voters = peers(group.layout.voters, RaftPeerRole.FOLLOWER);
         List<RaftPeer> listeners = peers(group.layout.listeners, RaftPeerRole.LISTENER);
         sendToLeader(
@@ -181,10 +181,10 @@ final class Program {
     private static void sendToLeader(
             String purpose,
             Group group,
-            List<Server> candidates,
+            List<MultiGroupServer> candidates,
             CheckedFunction<RaftServer, CompletableFuture<RaftClientReply>, IOException> request) {
-        Rules.await("Rule 1: " + group.id + " " + purpose, () -> {
-            for (Server server : candidates) {
+        GroupChecks.await("Rule 1: " + group.id + " " + purpose, () -> {
+            for (MultiGroupServer server : candidates) {
                 var state = server.raft().getDivision(group.id).getInfo();
                 if (state.isAlive() && state.isLeaderReady()) {
                     RaftClientReply reply = request.apply(server.raft()).get(REPLY_TIMEOUT_SECONDS, TimeUnit.SECONDS);
@@ -198,17 +198,17 @@ final class Program {
 
     void awaitPut(Group group) {
         if (hasFiles) {
-            Server writer = nextWriter(group);
-            Rules.await("Rule 2: " + group.id + " accepts a put on " + writer, () -> put(writer, group));
+            MultiGroupServer writer = nextWriter(group);
+            GroupChecks.await("Rule 2: " + group.id + " accepts a put on " + writer, () -> put(writer, group));
         }
     }
 
-    private Server nextWriter(Group group) {
-        List<Server> members = membersOf(group);
+    private MultiGroupServer nextWriter(Group group) {
+        List<MultiGroupServer> members = membersOf(group);
         return members.get(group.writes % members.size());
     }
 
-    private String put(Server writer, Group group) throws Exception {
+    private String put(MultiGroupServer writer, Group group) throws Exception {
         String name = "file-" + puts.incrementAndGet();
         Path source = Files.writeString(directory.resolve(name), name);
         writer.files(group.id).put(FilePath.of(name), source, Attributes.NONE);
@@ -216,7 +216,7 @@ final class Program {
         return name;
     }
 
-    List<Server> membersOf(Group group) {
+    List<MultiGroupServer> membersOf(Group group) {
         return group.layout.members().stream().map(servers::get).toList();
     }
 
@@ -236,7 +236,7 @@ final class Program {
 
     void stop() throws IOException, InterruptedException {
         background.shutdownNow();
-        for (Server server : servers) {
+        for (MultiGroupServer server : servers) {
             server.stop();
         }
         assertThat(background.awaitTermination(1, TimeUnit.MINUTES))

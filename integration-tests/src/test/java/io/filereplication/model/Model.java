@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The state that the manual promises after a sequence of steps: the registered files, each node's copies and trash, and the backups.
  *
- * <p>The model shares no code with the product, and never learns from the nodes. Where the manual allows two results, an {@link Excuse} says why.
+ * <p>The model shares no code with the product, and never learns from the nodes. Where the manual allows two results, an {@link ModelExcuse} says why.
  */
 final class Model {
     static final int MAJORITY = 2;
@@ -48,7 +48,7 @@ final class Model {
         /** A repeated put has left a second copy in {@code kept/}, which may be damaged. That one enters the trash in place of this copy. */
         boolean mayHaveDamagedTwin;
         /** The reasons for which the copy may or may not be in the trash, now or after it has lost its path. */
-        final Set<Excuse> excuses = EnumSet.noneOf(Excuse.class);
+        final Set<ModelExcuse> excuses = EnumSet.noneOf(ModelExcuse.class);
         /** The path had this content with other attributes, while the node was stopped or did not want it. */
         boolean mayHaveOtherAttributes;
         /** How often the path has lost this content before. The trash may have each, and lists the newest. */
@@ -62,7 +62,7 @@ final class Model {
             this.file = file;
         }
 
-        void allowIf(boolean holds, Excuse excuse) {
+        void allowIf(boolean holds, ModelExcuse excuse) {
             if (holds) {
                 excuses.add(excuse);
             }
@@ -110,7 +110,7 @@ final class Model {
      * @param excuse the reason for {@link Outcome#EITHER}, and otherwise null
      */
     record Expectation(
-            Outcome outcome, Runnable effect, @Nullable Excuse excuse) {
+            Outcome outcome, Runnable effect, @Nullable ModelExcuse excuse) {
         static final Expectation SKIPPED = new Expectation(Outcome.SKIPPED, () -> {}, null);
         static final Expectation REJECTED = new Expectation(Outcome.REJECTED, () -> {}, null);
 
@@ -227,7 +227,7 @@ final class Model {
                     published.put(path, copy);
                     trash.stream()
                             .filter(old -> old.is(path, file))
-                            .forEach(old -> old.excuses.add(Excuse.VERSION_WAS_REGISTERED_AGAIN));
+                            .forEach(old -> old.excuses.add(ModelExcuse.VERSION_WAS_REGISTERED_AGAIN));
                 }
             });
         }
@@ -240,10 +240,10 @@ final class Model {
                     .orElse(null);
             if (passing == null) {
                 passing = new Copy(path, file(path));
-                passing.excuses.add(Excuse.VERSION_HAS_PASSED);
+                passing.excuses.add(ModelExcuse.VERSION_HAS_PASSED);
             } else {
                 passing.duplicates++;
-                passing.excuses.add(Excuse.VERSION_WAS_REGISTERED_AGAIN);
+                passing.excuses.add(ModelExcuse.VERSION_WAS_REGISTERED_AGAIN);
                 trash.remove(passing); // it may be the newest version now
             }
             trash.add(passing);
@@ -297,7 +297,7 @@ final class Model {
         private final Set<Content> mayMove = new HashSet<>();
 
         private Outcome outcome = Outcome.DONE;
-        private @Nullable Excuse excuse;
+        private @Nullable ModelExcuse excuse;
         private int copies = MAJORITY;
 
         private Change(Node through) {
@@ -309,7 +309,7 @@ final class Model {
             return this;
         }
 
-        Change eitherIf(boolean holds, Excuse reason) {
+        Change eitherIf(boolean holds, ModelExcuse reason) {
             if (!holds) {
                 return this;
             }
@@ -380,7 +380,9 @@ final class Model {
             boolean isSafe = running().stream()
                     .anyMatch(
                             node -> node.hasIntact(from) && (node == through || filter(node.number, to, file.tier())));
-            return isSafe ? eitherIf(!through.hasIntact(from), Excuse.NODE_STILL_HAD_SOURCE) : atLeast(Outcome.SKIPPED);
+            return isSafe
+                    ? eitherIf(!through.hasIntact(from), ModelExcuse.NODE_STILL_HAD_SOURCE)
+                    : atLeast(Outcome.SKIPPED);
         }
 
         Change move(String from, String to) {
@@ -412,7 +414,7 @@ final class Model {
             if (keepers < copies && running().size() < nodes.size()) {
                 atLeast(Outcome.SKIPPED);
             } else if (unchanged.contains(path)) {
-                eitherIf(keepers < copies, Excuse.UNCHANGED_FILE_NEEDS_NO_COPIES);
+                eitherIf(keepers < copies, ModelExcuse.UNCHANGED_FILE_NEEDS_NO_COPIES);
             } else if (keepers < copies) {
                 atLeast(Outcome.REJECTED);
             }
@@ -461,15 +463,15 @@ final class Model {
             if (target != null) {
                 copy.allowIf(
                         !node.isRunning || !node.wants(target) || reduced.contains(copy.file.content()),
-                        Excuse.MOVE_WAS_NOT_RECOGNIZED);
+                        ModelExcuse.MOVE_WAS_NOT_RECOGNIZED);
             } else if (!copy.is(copy.path, files.get(copy.path))) {
                 copy.allowIf(
                         mayMove.contains(copy.file.content())
                                 && puts.values().stream().anyMatch(file -> file.content() == copy.file.content()),
-                        Excuse.DELETE_MAY_BE_MOVE);
+                        ModelExcuse.DELETE_MAY_BE_MOVE);
             } else if (!node.isRunning) {
                 allowOtherAttributes(copy);
-                copy.allowIf(!node.wants(copy.path), Excuse.EXCLUDED_WHILE_STOPPED);
+                copy.allowIf(!node.wants(copy.path), ModelExcuse.EXCLUDED_WHILE_STOPPED);
             }
         }
 

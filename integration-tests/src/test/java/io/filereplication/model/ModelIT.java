@@ -5,9 +5,9 @@ import io.filereplication.CheckCounts;
 import io.filereplication.FileNotLocalException;
 import io.filereplication.StorageException;
 import io.filereplication.TooFewCopiesException;
-import io.filereplication.model.Checks.Difference;
 import io.filereplication.model.Model.Expectation;
 import io.filereplication.model.Model.Outcome;
+import io.filereplication.model.ModelChecks.Difference;
 import io.filereplication.time.Deadline;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -37,12 +37,12 @@ class ModelIT {
 
     private static final Duration MAX_SHRINKING = Duration.ofSeconds(Long.getLong("model.shrinking", 300));
     /** Keeps backups of all files from being empty. S3's markers, which the model lacks, would otherwise decide that. */
-    private static final Step FIRST = new Step.Put(1, Step.Door.API, "top", Content.A, "", 3);
+    private static final ModelStep FIRST = new ModelStep.Put(1, ModelStep.Door.API, "top", Content.A, "", 3);
 
     @TempDir
     Path directory;
 
-    private final CheckCounts<Check, Excuse> counts = Excuse.newCounts();
+    private final CheckCounts<ModelCheck, ModelExcuse> counts = ModelExcuse.newCounts();
 
     /** @param steps the numbers of the steps that ran, up to the one that failed */
     private record Failure(List<Integer> steps, String subject, Throwable cause) {}
@@ -67,7 +67,7 @@ class ModelIT {
         long seed = Long.getLong("model.first", System.currentTimeMillis() / 1000);
         String steps = System.getProperty("model.steps", "");
         List<Integer> numbers = steps.isEmpty()
-                ? IntStream.range(0, Plan.STEPS).boxed().toList()
+                ? IntStream.range(0, ModelPlan.STEPS).boxed().toList()
                 : Stream.of(steps.split(",", -1)).map(Integer::valueOf).toList();
         do {
             check(seed++, numbers, steps.isEmpty());
@@ -75,7 +75,7 @@ class ModelIT {
     }
 
     private void check(long seed, List<Integer> numbers, boolean shrinks) throws Exception {
-        List<Step> plan = Plan.of(seed);
+        List<ModelStep> plan = ModelPlan.of(seed);
         Failure failure = run(plan, numbers, TIMEOUT);
         System.out.println("Seed " + seed + (failure == null ? " passed" : " failed: " + failure.cause()));
         if (failure == null) {
@@ -95,7 +95,7 @@ class ModelIT {
     }
 
     /** Leaves out ever smaller runs of steps, as long as the rest fails with the same subject. */
-    private Failure shrink(List<Step> plan, Failure first) throws Exception {
+    private Failure shrink(List<ModelStep> plan, Failure first) throws Exception {
         Deadline end = new Deadline(System::nanoTime, MAX_SHRINKING);
         Failure best = first;
         for (int length = Integer.highestOneBit(first.steps().size()); length > 0; length /= 2) {
@@ -116,16 +116,16 @@ class ModelIT {
     }
 
     /** Runs the steps on new nodes. Returns null if they pass. */
-    private @Nullable Failure run(List<Step> plan, List<Integer> numbers, Duration timeout) throws Exception {
+    private @Nullable Failure run(List<ModelStep> plan, List<Integer> numbers, Duration timeout) throws Exception {
         Nodes nodes = new Nodes(Files.createDirectory(directory.resolve("run")), timeout);
         try {
             Model model = initialModel();
             nodes.startAll();
             FIRST.run(nodes, model);
-            new Checks(nodes, model).await();
+            new ModelChecks(nodes, model).await();
             List<Integer> ran = new ArrayList<>();
             for (int number : numbers) {
-                Step step = plan.get(number);
+                ModelStep step = plan.get(number);
                 Expectation expected = expect(step, model);
                 if (expected.outcome() != Outcome.SKIPPED) {
                     ran.add(number);
@@ -149,15 +149,16 @@ class ModelIT {
         }
     }
 
-    private static void run(Step step, Expectation expected, Nodes nodes, Model model) throws Exception {
-        Excuse excuse = expected.excuse();
+    private static void run(ModelStep step, Expectation expected, Nodes nodes, Model model) throws Exception {
+        ModelExcuse excuse = expected.excuse();
         boolean isInvalid = expected.outcome() == Outcome.REJECTED
-                || (excuse != null && excuse.check == Check.INVALID_STEP_IS_REJECTED);
-        nodes.counts.applied(isInvalid ? Check.INVALID_STEP_IS_REJECTED : Check.VALID_STEP_IS_DONE);
+                || (excuse != null && excuse.check == ModelCheck.INVALID_STEP_IS_REJECTED);
+        nodes.counts.applied(isInvalid ? ModelCheck.INVALID_STEP_IS_REJECTED : ModelCheck.VALID_STEP_IS_DONE);
         try {
             step.run(nodes, model);
             if (isInvalid && !nodes.counts.excuses(excuse, excuse != null)) {
-                throw new Difference(Check.INVALID_STEP_IS_REJECTED, "the step was done, but the model rejects it");
+                throw new Difference(
+                        ModelCheck.INVALID_STEP_IS_REJECTED, "the step was done, but the model rejects it");
             }
             expected.effect().run();
         } catch (Nodes.Rejected
@@ -169,11 +170,11 @@ class ModelIT {
                     && String.valueOf(e.getMessage()).matches("(?s).*/folder/ would become .* is in the source .*");
             if (!isInvalid
                     && !nodes.counts.excuses(excuse, excuse != null)
-                    && !nodes.counts.excuses(Excuse.FOLDER_INSIDE_SOURCE, isForFolder)) {
+                    && !nodes.counts.excuses(ModelExcuse.FOLDER_INSIDE_SOURCE, isForFolder)) {
                 throw e;
             }
         }
-        new Checks(nodes, model).await();
+        new ModelChecks(nodes, model).await();
     }
 
     static Model initialModel() {
@@ -182,7 +183,7 @@ class ModelIT {
         return model;
     }
 
-    static Expectation expect(Step step, Model model) {
+    static Expectation expect(ModelStep step, Model model) {
         return model.node(step.node()).isRunning ? step.expect(model) : Expectation.SKIPPED;
     }
 }

@@ -50,7 +50,7 @@ final class Nodes {
     /** The time that the nodes get to reach the state of the model. */
     final Duration timeout;
     /** The checks that these nodes have passed. */
-    final CheckCounts<Check, Excuse> counts = Excuse.newCounts();
+    final CheckCounts<ModelCheck, ModelExcuse> counts = ModelExcuse.newCounts();
 
     private final Path directory;
     private final TestCluster cluster;

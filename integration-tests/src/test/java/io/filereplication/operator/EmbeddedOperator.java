@@ -22,13 +22,13 @@ final class EmbeddedOperator implements Cluster.Round {
     private final ApplicationGroup application;
     private final UUID history;
     private final Random random = new Random(0);
-    private final Runbook runbook;
+    private final RunbookProcedures runbook;
 
     EmbeddedOperator(Servers cluster, Promise promise, UUID history) {
         this.cluster = cluster;
         this.application = cluster.application;
         this.history = history;
-        this.runbook = new Runbook(cluster, promise, random);
+        this.runbook = new RunbookProcedures(cluster, promise, random);
     }
 
     @Override
@@ -152,7 +152,7 @@ final class EmbeddedOperator implements Cluster.Round {
         for (Server asked : application.members()) {
             Polling.await(cluster.settings.bound(), asked + " to name some of " + old, () -> {
                 Status status = asked.status();
-                if (old.stream().anyMatch(server -> Runbook.allowsStop(status, server))) {
+                if (old.stream().anyMatch(server -> RunbookProcedures.allowsStop(status, server))) {
                     throw new Violation(asked + " allows a stop, although the files have not followed: " + status);
                 }
                 return status.problem("members_differ")

@@ -30,7 +30,7 @@ final class Machine extends Member {
     private Optional<Entry> entry = Optional.empty();
     private boolean isFiltered;
     private boolean hasDamagedStorage;
-    private Optional<LocalNode> process = Optional.empty();
+    private Optional<InProcessNode> process = Optional.empty();
     private Optional<Sample> sampleAtStop = Optional.empty();
     private Optional<String> startFailure = Optional.empty();
 
@@ -115,7 +115,7 @@ final class Machine extends Member {
         return process.isPresent();
     }
 
-    LocalNode process() {
+    InProcessNode process() {
         return process.orElseThrow();
     }
 
@@ -132,7 +132,7 @@ final class Machine extends Member {
         return startFailure;
     }
 
-    void started(LocalNode started) {
+    void started(InProcessNode started) {
         process = Optional.of(started);
         startFailure = Optional.empty();
     }
@@ -207,7 +207,7 @@ final class Machine extends Member {
 
     /** The newest manifest that the running process or the last one has shown. */
     Optional<Sample> lastSample() {
-        return process.map(LocalNode::lastSample).orElse(sampleAtStop);
+        return process.map(InProcessNode::lastSample).orElse(sampleAtStop);
     }
 
     Map<FilePath, FileEntry> manifest() {

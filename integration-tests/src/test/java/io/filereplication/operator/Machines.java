@@ -5,7 +5,7 @@ import io.filereplication.cluster.Member;
 import io.filereplication.cluster.S3Connection;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.operator.Machine.Entry;
-import io.filereplication.operator.Network.Link;
+import io.filereplication.operator.ProxyNetwork.Link;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.status.NodeStatus;
 import java.io.IOException;
@@ -47,7 +47,7 @@ final class Machines implements Cluster {
     /** The source of the links that a node names as its own addresses. */
     private static final int ANYWHERE = 0;
 
-    final Network network = new Network();
+    final ProxyNetwork network = new ProxyNetwork();
     final Duration electionTimeout;
     final Workload.Shared clients;
 
@@ -192,7 +192,8 @@ final class Machines implements Cluster {
         }
         listOf.put(machine, list);
         try {
-            machine.started(new LocalNode(machine, builder(machine, list).build(), clients, s3Keys, seeds.nextLong()));
+            machine.started(
+                    new InProcessNode(machine, builder(machine, list).build(), clients, s3Keys, seeds.nextLong()));
         } catch (IOException e) {
             machine.failedToStart(String.valueOf(e.getMessage()));
         }
@@ -265,7 +266,7 @@ final class Machines implements Cluster {
     void kill(List<Machine> killed) throws IOException, InterruptedException {
         List<Machine> running = killed.stream().filter(Machine::isRunning).toList();
         running.forEach(machine -> machine.process().workload().end());
-        Network.Cut cut =
+        ProxyNetwork.Cut cut =
                 network.inject(Outage.RESET, running.stream().map(this::linksOf).reduce(link -> false, Predicate::or));
         TestCluster.together(running, Machine::crash);
         network.mend(cut);

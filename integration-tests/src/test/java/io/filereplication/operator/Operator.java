@@ -2,7 +2,7 @@ package io.filereplication.operator;
 
 import io.filereplication.cluster.FaultyProxy.Outage;
 import io.filereplication.operator.Machine.Entry;
-import io.filereplication.operator.Network.Link;
+import io.filereplication.operator.ProxyNetwork.Link;
 import io.filereplication.operator.Step.Who;
 import io.filereplication.operator.Workload.Pace;
 import io.filereplication.plugin.MemberChange;

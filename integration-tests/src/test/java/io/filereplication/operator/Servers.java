@@ -55,7 +55,7 @@ final class Servers implements Cluster {
         installed.forEach(server -> server.found(installed));
         application.assume(installed);
         diary.accept("bootstrap of " + installed);
-        new Runbook(this, new Promise(SIZE), random).repair(bound);
+        new RunbookProcedures(this, new Promise(SIZE), random).repair(bound);
     }
 
     @Override

@@ -11,8 +11,8 @@
  *
  * <pre>
  *   shape      cluster    each run of a node    steps              repair
- *   NODES      Machines   LocalNode             Operator           Repair
- *   EMBEDDED   Servers    ApplicationProcess    EmbeddedOperator   Runbook
+ *   NODES      Machines   InProcessNode         Operator           Repair
+ *   EMBEDDED   Servers    ApplicationProcess    EmbeddedOperator   RunbookProcedures
  * </pre>
  *
  * <p>The seed fixes the steps, but not the timing of the nodes. A seed that found a fault may need several runs to find it again.

@@ -11,7 +11,7 @@ import io.filereplication.cli.cluster.CatchUpCommand;
 import io.filereplication.cli.cluster.MemberCommand;
 import io.filereplication.cli.cluster.StatusCommand;
 import io.filereplication.cli.cluster.VerifyCommand;
-import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.read.DuCommand;
@@ -78,13 +78,13 @@ public final class Main {
                 new Streams(System.in, utf8(System.out), utf8(Streams.unfiltered(System.err)), isOnTerminal());
         int code;
         try {
-            Arguments.requireReadable(List.of(args));
+            ArgumentCheck.requireReadable(List.of(args));
             code = run(streams, args);
         } catch (CommandFailure e) {
             streams.notice(e.getMessage());
             code = e.code().number();
         }
-        if (code != ExitCode.OK.number() && !Arguments.isWorkingDirectoryReadable()) {
+        if (code != ExitCode.OK.number() && !ArgumentCheck.isWorkingDirectoryReadable()) {
             streams.notice(
                     "Relative paths do not work here, because Java cannot read the name of the working directory:"
                             + " run 'export LC_ALL=C.UTF-8' first, or use absolute paths");
@@ -221,9 +221,9 @@ public final class Main {
             if (text.strip().matches("0*[1-9]\\d*")) {
                 streams.notice("Warning: '" + text + "' has no unit, so it means seconds: add s, m, h or d");
             }
-            return Arguments.duration(text);
+            return ArgumentCheck.duration(text);
         });
-        all.registerConverter(Instant.class, Arguments::time);
+        all.registerConverter(Instant.class, ArgumentCheck::time);
         all.setExecutionExceptionHandler((failure, command, parsed) -> failed(failure, streams.err(), parsed));
         all.setParameterExceptionHandler((e, unused) -> {
             CommandLine command = e.getCommandLine();

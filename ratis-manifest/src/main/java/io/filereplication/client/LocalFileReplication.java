@@ -424,9 +424,9 @@ public final class LocalFileReplication extends Writes {
         return present != null && present.hasContentOf(entry);
     }
 
-    /** Returns the files that have yet to reach the trash; see {@link Removals}. */
-    public Removals removals(List<String> paths) {
-        return new Removals(node, paths);
+    /** Returns the files that have yet to reach the trash; see {@link PendingRemovals}. */
+    public PendingRemovals removals(List<String> paths) {
+        return new PendingRemovals(node, paths);
     }
 
     @Override

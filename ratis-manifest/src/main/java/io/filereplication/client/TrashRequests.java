@@ -340,7 +340,7 @@ public final class TrashRequests {
                 return incomplete("it has files of another history, which stay until its manifest is accepted");
             }
             String path = request.getPath();
-            Removals removals = new Removals(
+            PendingRemovals removals = new PendingRemovals(
                     node, path.isEmpty() || path.endsWith("/") ? List.of(path) : List.of(path, path + "/"));
             while (!removals.isOver() && isAwaited()) {
                 worker.sleep(POLL);

@@ -48,7 +48,7 @@ final class GroupMonitor {
     private final GroupFiles files;
     private final LocalFiles store;
     private final DiskProbe disks;
-    private final @Nullable Following following;
+    private final @Nullable MemberReconciler following;
     private final Scheduler polling;
     private final RemovedLeaderFix removedLeader = new RemovedLeaderFix();
 
@@ -61,7 +61,7 @@ final class GroupMonitor {
             GroupFiles files,
             LocalFiles store,
             DiskProbe disks,
-            @Nullable Following following,
+            @Nullable MemberReconciler following,
             Scheduler polling) {
         this.context = context;
         this.manifest = manifest;

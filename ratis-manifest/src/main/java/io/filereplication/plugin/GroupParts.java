@@ -67,7 +67,7 @@ final class GroupParts implements AutoCloseable {
     private final @Nullable ManifestStateMachine stateMachine;
 
     /** Null unless this group gets the members of an application's group. */
-    private final @Nullable Following following;
+    private final @Nullable MemberReconciler following;
 
     private boolean isClosed;
 
@@ -157,8 +157,8 @@ final class GroupParts implements AutoCloseable {
         return machine;
     }
 
-    private Following newFollowing(RaftGroupId ofApplication, boolean follows) {
-        return new Following(
+    private MemberReconciler newFollowing(RaftGroupId ofApplication, boolean follows) {
+        return new MemberReconciler(
                 context,
                 ofApplication,
                 beside().orElseThrow().tracker(),
@@ -269,7 +269,7 @@ final class GroupParts implements AutoCloseable {
     }
 
     /** Empty unless this group gets the members of an application's group. */
-    Optional<Following> following() {
+    Optional<MemberReconciler> following() {
         return Optional.ofNullable(following);
     }
 

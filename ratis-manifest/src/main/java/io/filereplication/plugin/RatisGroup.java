@@ -78,7 +78,7 @@ final class RatisGroup implements MemberChange.Group {
     private final Members voters;
     private final Members allMembers;
     private final MemberRequests requests;
-    private final @Nullable Following following;
+    private final @Nullable MemberReconciler following;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
     /** Made for the first request, and reused while the leader stays. */
@@ -91,7 +91,7 @@ final class RatisGroup implements MemberChange.Group {
             GroupFiles files,
             GroupStatus status,
             MemberRequests requests,
-            @Nullable Following following) {
+            @Nullable MemberReconciler following) {
         this.following = following;
         this.context = context;
         this.node = context.node();

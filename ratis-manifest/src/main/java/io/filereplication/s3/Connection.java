@@ -31,11 +31,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One client's connection. Runs its requests one after another, each as an {@link Exchange}, and closes the connection if the client is
+ * One client's connection. Runs its requests one after another, each as an {@link S3Exchange}, and closes the connection if the client is
  * idle or too slow. A client that closes only its own side still gets its replies. Only the connection's event loop calls this class.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
-final class Connection extends ChannelInboundHandlerAdapter implements Exchange.Events {
+final class Connection extends ChannelInboundHandlerAdapter implements S3Exchange.Events {
     static final int MAX_LINE_BYTES = 12 * 1024;
     static final int MAX_HEADER_BYTES = 16 * 1024;
     /** A header takes over 100 bytes of heap, however short it is. */
@@ -87,7 +87,7 @@ final class Connection extends ChannelInboundHandlerAdapter implements Exchange.
         /** Depending on its version and a system property, Netty would remove {@code Content-Length} and continue. */
         @Override
         protected void handleTransferEncodingChunkedWithContentLength(HttpMessage message) {
-            throw new DecoderException(Payload.ambiguousEnd("chunked"));
+            throw new DecoderException(PayloadVerifier.ambiguousEnd("chunked"));
         }
     }
 
@@ -119,20 +119,20 @@ final class Connection extends ChannelInboundHandlerAdapter implements Exchange.
         }
     }
 
-    private final Shared shared;
+    private final EndpointParts shared;
     private final Channel channel;
     private final int timeoutTicks;
     /** Messages of pipelined requests. Nothing is read while there are some. */
     private final Deque<HttpObject> backlog = new ArrayDeque<>();
 
-    private @Nullable Exchange exchange;
+    private @Nullable S3Exchange exchange;
     private boolean holdsRecords;
     private boolean hasInputEnded;
     private int waitedTicks;
     /** The bytes of the reply that the slowest allowed client would not have read yet. */
     private long unreadBytes;
 
-    Connection(Shared shared, Channel channel, Limits limits) {
+    Connection(EndpointParts shared, Channel channel, Limits limits) {
         Duration tick = limits.tick();
         this.timeoutTicks = limits.timeoutTicks();
         this.shared = shared;
@@ -166,7 +166,7 @@ final class Connection extends ChannelInboundHandlerAdapter implements Exchange.
             HttpObject next = backlog.remove();
             if (next instanceof HttpRequest head) {
                 waitedTicks = 0;
-                exchange = new Exchange(shared, channel, head, this);
+                exchange = new S3Exchange(shared, channel, head, this);
                 exchange.begin();
             }
             if (next instanceof HttpContent content) {

@@ -32,12 +32,12 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
     }
 
     /** Runs {@code use} with the object. If the bytes are not here, waits without a thread, and runs it again on {@code pool}. */
-    CompletableFuture<Reply> whenLocal(ObjectName name, Executor pool, Operations.Caller caller, Use use) {
+    CompletableFuture<Reply> whenLocal(ObjectName name, Executor pool, OperationDispatcher.Caller caller, Use use) {
         return whenLocal(name, pool, caller, use, 0);
     }
 
     private CompletableFuture<Reply> whenLocal(
-            ObjectName name, Executor pool, Operations.Caller caller, Use use, int polls) {
+            ObjectName name, Executor pool, OperationDispatcher.Caller caller, Use use, int polls) {
         return Workers.now(() -> {
             caller.requireAllowed();
             FileEntry entry = namespace.require(name);
@@ -65,7 +65,7 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
     }
 
     /** The newest version of a hot object may never be here, so the first one that arrives after the request began will do. */
-    CompletableFuture<Reply> get(Request request, Operations.Caller caller) {
+    CompletableFuture<Reply> get(Request request, OperationDispatcher.Caller caller) {
         CompletableFuture<FileEntry> first = new CompletableFuture<>();
         CompletableFuture<Reply> reply = whenLocal(ObjectName.of(request), workers.reading, caller, newest -> {
             try {

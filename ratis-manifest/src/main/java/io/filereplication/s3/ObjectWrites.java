@@ -106,7 +106,7 @@ record ObjectWrites(
         return present == null || !Metadata.lastModified(present).isAfter(begun);
     }
 
-    CompletableFuture<Reply> copy(Request request, Operations.Caller caller) throws S3Exception {
+    CompletableFuture<Reply> copy(Request request, OperationDispatcher.Caller caller) throws S3Exception {
         ObjectName from = ObjectName.sourceOf(request);
         FilePath path = ObjectName.of(request).newPath();
         String directive = request.headers().getOrDefault("x-amz-metadata-directive", "COPY");

@@ -43,7 +43,7 @@ final class ReplySender {
     final String requestId = HexFormat.of()
             .withUpperCase()
             .toHexDigits(ThreadLocalRandom.current().nextLong());
-    private final Shared shared;
+    private final EndpointParts shared;
     private final Channel channel;
     private final boolean isHead;
     /** Gets the size of each piece that is handed to the network. */
@@ -54,7 +54,7 @@ final class ReplySender {
 
     private boolean isReading;
 
-    ReplySender(Shared shared, Channel channel, boolean isHead, LongConsumer sending) {
+    ReplySender(EndpointParts shared, Channel channel, boolean isHead, LongConsumer sending) {
         this.shared = shared;
         this.channel = channel;
         this.isHead = isHead;

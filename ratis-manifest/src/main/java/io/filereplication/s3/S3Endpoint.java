@@ -65,7 +65,7 @@ public final class S3Endpoint implements AutoCloseable {
     private static final int RELOAD_MILLIS = 500;
     private static final int SWEEP_MINUTES = 60;
 
-    private final Shared shared;
+    private final EndpointParts shared;
     private final EventLoopGroup network;
     private final ScheduledExecutorService timer;
     private final InetSocketAddress address;
@@ -73,18 +73,18 @@ public final class S3Endpoint implements AutoCloseable {
     private S3Endpoint(Builder settings, KeysFile keys, @Nullable SslContext tls) throws IOException {
         String name = "s3-" + settings.address.getPort();
         Workers workers = new Workers(name);
-        shared = new Shared(
-                new Operations(settings.files, workers, settings.clock),
+        shared = new EndpointParts(
+                new OperationDispatcher(settings.files, workers, settings.clock),
                 keys,
                 settings.hosts,
-                new Connections(settings.limits.connections()),
+                new ConnectionLimit(settings.limits.connections()),
                 workers,
-                new Backlog(settings.clock),
+                new PutThrottle(settings.clock),
                 settings.clock,
                 new Budget(BUDGET_BYTES),
                 new Budget(PUT_BYTES),
-                new Documents(REQUEST_BYTES, settings.clock),
-                new Documents(BUDGET_BYTES, settings.clock),
+                new XmlMemoryLimit(REQUEST_BYTES, settings.clock),
+                new XmlMemoryLimit(BUDGET_BYTES, settings.clock),
                 settings.replies);
         int threads = Math.min(MAX_NETWORK_THREADS, Runtime.getRuntime().availableProcessors());
         network = new NioEventLoopGroup(threads, new DefaultThreadFactory(name + "-network", true));

@@ -122,7 +122,7 @@ record Uploads(
         }
     }
 
-    CompletableFuture<Reply> copyPart(Request request, Operations.Caller caller) throws S3Exception {
+    CompletableFuture<Reply> copyPart(Request request, OperationDispatcher.Caller caller) throws S3Exception {
         FilePath path = target(request);
         String header = request.header(Operation.COPY_SOURCE + "-range");
         return reads.whenLocal(ObjectName.sourceOf(request), workers.copying, caller, source -> {
@@ -161,7 +161,8 @@ record Uploads(
         }
     }
 
-    CompletableFuture<Reply> complete(Request request, Body body, Operations.Caller caller) throws S3Exception {
+    CompletableFuture<Reply> complete(Request request, Body body, OperationDispatcher.Caller caller)
+            throws S3Exception {
         Upload upload = Upload.of(request);
         SortedMap<Long, XmlElement> listed = listedParts(body);
         String etag = etagOf(listed.values());
@@ -230,7 +231,11 @@ record Uploads(
     }
 
     private CompletableFuture<FileEntry> assemble(
-            Request request, Upload upload, SortedMap<Long, XmlElement> listed, String etag, Operations.Caller caller)
+            Request request,
+            Upload upload,
+            SortedMap<Long, XmlElement> listed,
+            String etag,
+            OperationDispatcher.Caller caller)
             throws S3Exception, IOException, StorageException, InterruptedException {
         FileEntry open = requireOpen(upload);
         FilePath path = upload.object().newPath();

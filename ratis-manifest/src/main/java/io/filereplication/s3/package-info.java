@@ -1,8 +1,8 @@
 /**
  * The S3 endpoint. It uses only the API in {@code io.filereplication}, and Ratis's Netty. {@code S3Endpoint} is the only public class.
  *
- * <p>A {@code Connection} runs each request as an {@code Exchange}, which checks the {@code Signature} and the {@code Payload} before it
- * calls {@code Operations}. {@code ObjectName}, {@code Metadata}, {@code ETag} and {@code Upload} define how objects are stored as files.
+ * <p>A {@code Connection} runs each request as an {@code S3Exchange}, which checks the {@code Signature} and the {@code PayloadVerifier} before it
+ * calls {@code OperationDispatcher}. {@code ObjectName}, {@code Metadata}, {@code ETag} and {@code Upload} define how objects are stored as files.
  * {@code Namespace} explains why replies are linearizable.
  *
  * <p><b>Invariants:</b> no operation runs before its signature and its complete body are verified. No thread waits for a client, and no

@@ -21,7 +21,7 @@ final class Handshakes {
     private final TlsKeys source;
     private final Runnable poll;
     private final AtomicReference<List<TlsKeys.Key>> seen;
-    private final Connections connections = new Connections();
+    private final TlsConnections connections = new TlsConnections();
 
     /** {@code poll} runs before each use of the keys, and may reload the secrets. */
     Handshakes(TlsKeys source, Runnable poll) {
@@ -76,7 +76,7 @@ final class Handshakes {
 
         @Override
         public String chooseEngineServerAlias(String type, Principal[] issuers, SSLEngine engine) {
-            Engines.restrictServer(engine);
+            EngineSettings.restrictServer(engine);
             return primary();
         }
 
@@ -141,7 +141,7 @@ final class Handshakes {
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type, SSLEngine engine)
                 throws CertificateException {
-            Engines.restrictClient(engine);
+            EngineSettings.restrictClient(engine);
             check(chain, engine);
         }
 

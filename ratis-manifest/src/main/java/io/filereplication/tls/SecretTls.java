@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * Ratis's TLS settings for the secrets of one node or client.
  *
  * <p>The data stream uses the BoringSSL that Ratis bundles, because it is faster. If that library is switched off or cannot be loaded, as from a temporary
- * directory with {@code noexec}, the data stream uses Java's TLS. gRPC always uses Java's, because only there can {@link Connections} find
+ * directory with {@code noexec}, the data stream uses Java's TLS. gRPC always uses Java's, because only there can {@link TlsConnections} find
  * its connections. Thread-safe.
  */
 public final class SecretTls {
@@ -75,7 +75,7 @@ public final class SecretTls {
         if (withNative) {
             builder.setSslProvider(SslProvider.OPENSSL);
         } else {
-            builder.setJsseProviderName(Engines.javaProvider()).setCipherSuites(JAVA_CIPHERS);
+            builder.setJsseProviderName(EngineSettings.javaProvider()).setCipherSuites(JAVA_CIPHERS);
         }
     }
 

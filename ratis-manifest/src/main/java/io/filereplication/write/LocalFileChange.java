@@ -246,7 +246,7 @@ final class LocalFileChange extends ChangeDraft {
     public FileChange copyInBackground(FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
         requireNew(target);
-        PendingFile linked = target.equals(source.path()) ? null : new Sources(node).linkToCopy(source, target);
+        PendingFile linked = target.equals(source.path()) ? null : new FileCopier(node).linkToCopy(source, target);
         if (linked == null) {
             return copy(source, target, attributes);
         }
@@ -271,7 +271,7 @@ final class LocalFileChange extends ChangeDraft {
             throws IOException, StorageException, InterruptedException {
         requireNew(target);
         beforeNextFile();
-        Sources sources = new Sources(node);
+        FileCopier sources = new FileCopier(node);
         PendingFile linked = mayLink ? sources.link(source, target) : null;
         commit.add(linked != null ? linked : opened(sources.concatenate(target, List.of(source))));
         commit.reused.add(target);
@@ -284,7 +284,7 @@ final class LocalFileChange extends ChangeDraft {
         beforeNextFile();
         CompletableFuture<?> recipe = offerRecipe(target, parts);
         try {
-            add(opened(new Sources(node).concatenate(target, parts)), attributes);
+            add(opened(new FileCopier(node).concatenate(target, parts)), attributes);
             if (!node.scheduler().await(recipe, RECIPE_TIMEOUT) || recipe.isCompletedExceptionally()) {
                 LOG.debug("Members without the recipe will fetch {}", target);
             }

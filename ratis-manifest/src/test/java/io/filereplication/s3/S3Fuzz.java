@@ -108,7 +108,7 @@ public final class S3Fuzz {
     }
 
     private static String decode(byte[] input, int pieceBytes) {
-        Chunks chunks = new Chunks(null);
+        ChunkDecoder chunks = new ChunkDecoder(null);
         List<ByteBuffer> content = new ArrayList<>();
         try {
             for (int at = 0; at < input.length; at += Math.min(pieceBytes, input.length)) {

@@ -135,7 +135,8 @@ class SignatureTest {
     private static void assertDecodes(Request request, String first, String second, String last) throws Exception {
         String text = "10000;chunk-signature=" + first + "\r\n" + "a".repeat(65_536) + "\r\n400;chunk-signature="
                 + second + "\r\n" + "a".repeat(1_024) + "\r\n0;chunk-signature=" + last + "\r\n\r\n";
-        Payload payload = new Payload(request, Operation.PUT_OBJECT, Signature.verify(request, id -> KEY, TIME));
+        PayloadVerifier payload =
+                new PayloadVerifier(request, Operation.PUT_OBJECT, Signature.verify(request, id -> KEY, TIME));
         Body body = new Body(new InMemoryFileReplication(), Runnable::run, payload.checksums());
 
         payload.accept(List.of(UTF_8.encode(text)), body);

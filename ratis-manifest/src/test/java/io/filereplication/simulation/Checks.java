@@ -325,7 +325,7 @@ final class Checks {
         return seen(node).installed >= switching.since() || node.wasFull();
     }
 
-    /** True if an unfinished change gives this version to the path. {@link Readers} checks if that is right. */
+    /** True if an unfinished change gives this version to the path. {@link CheckingReader} checks if that is right. */
     private static boolean isAwaited(Life life, FilePath path, Lsn version) {
         Puller puller = life.puller();
         return puller != null

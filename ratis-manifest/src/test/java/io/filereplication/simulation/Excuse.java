@@ -17,7 +17,7 @@ enum Excuse {
     FILE_OF_LOST_LOG(Check.RESTART_SHOWS_REGISTERED_BYTES),
     /** The application has placed the newer file, and the node still publishes earlier changes of the path. */
     PLACED_AHEAD_OF_LOG(Check.PATH_NEVER_GOES_BACK),
-    /** An unfinished change needs the version. {@link Readers} checks that change. */
+    /** An unfinished change needs the version. {@link CheckingReader} checks that change. */
     VERSION_OF_UNFINISHED_CHANGE(Check.PUBLISHED_VERSION_IS_CURRENT),
     /** The manifest or an unfinished change had the version when the switch began. */
     VERSION_ENDED_DURING_SWITCH(Check.PUBLISHED_VERSION_IS_CURRENT),

@@ -98,7 +98,7 @@ final class Life {
     private final BandwidthLimits<NodeId> outgoing;
     private final Meter meter;
     private final PartialHistory partialHistory;
-    private final Application application;
+    private final SimulatedApplication application;
     private final ClusterSecrets secrets;
     private final RemovalNotice removalNotice;
     /** The tasks whose linearizable reads do not wait; see {@link #pastBarrier}. */
@@ -149,7 +149,7 @@ final class Life {
         this.outgoing = new BandwidthLimits<>(scheduler);
         this.meter = new Meter(kernel, config.workers() + 1 + HOLDING);
         this.partialHistory = new PartialHistory(this);
-        this.application = new Application(this);
+        this.application = new SimulatedApplication(this);
         this.secrets = world.rotation().of(node.number());
         this.writerId = new UUID(node.number(), world.faults().between(1, Long.MAX_VALUE - 1));
         this.apply = new ApplyLoop(node, writerId);
@@ -230,7 +230,7 @@ final class Life {
         server = new FileServer(
                 credentials(),
                 manifest,
-                new ServedFiles(node, files()),
+                new CheckedServedFiles(node, files()),
                 members,
                 made::verifySoon,
                 (requester, toHold) -> {
@@ -451,7 +451,7 @@ final class Life {
         return open != null && !open.page(null, 1).isEmpty();
     }
 
-    Application application() {
+    SimulatedApplication application() {
         return application;
     }
 
@@ -498,7 +498,7 @@ final class Life {
     // Serving.
 
     /** Answers a request on a thread of its own; a server that is not there yet answers nothing. */
-    void serve(ByteBuffer request, Exchange exchange) {
+    void serve(ByteBuffer request, SimulatedExchange exchange) {
         FileServer answering = server;
         if (answering == null || serving >= (isSmall ? SERVING : MANY_THREADS)) {
             exchange.breakOff();

@@ -107,7 +107,7 @@ final class Network {
     private final class Transport implements PeerTransport {
         private final SimulatedNode self;
         private final SimulatedProcess process;
-        private final List<Exchange> open = new ArrayList<>();
+        private final List<SimulatedExchange> open = new ArrayList<>();
         /** When the latest request on each connection arrives. */
         private final Map<Links.Connection, Long> arrivals = new HashMap<>();
 
@@ -153,7 +153,8 @@ final class Network {
             if (!target.isUp()) {
                 throw new FetchException(FetchException.Kind.UNREACHABLE, peer + " is down");
             }
-            Exchange exchange = new Exchange(kernel, faults, Network.this, self, target, lane, open::remove);
+            SimulatedExchange exchange =
+                    new SimulatedExchange(kernel, faults, Network.this, self, target, lane, open::remove);
             open.add(exchange);
             if (faults.happens(FaultKind.REQUEST_LOST)) {
                 exchange.nothingWillCome(FaultKind.REQUEST_LOST);
@@ -175,7 +176,7 @@ final class Network {
         @Override
         public void close() {
             closed = true;
-            for (Exchange exchange : List.copyOf(open)) {
+            for (SimulatedExchange exchange : List.copyOf(open)) {
                 exchange.breakOff();
             }
         }

@@ -753,7 +753,7 @@ final class SimulatedNode {
     // The network.
 
     /** A request comes in; whoever is here when it arrives answers it on {@code exchange}. */
-    void receive(ByteBuffer request, Exchange exchange, long delayNanos) {
+    void receive(ByteBuffer request, SimulatedExchange exchange, long delayNanos) {
         SimulatedProcess addressed = process;
         world.kernel().at(delayNanos, () -> {
             Life running = life();

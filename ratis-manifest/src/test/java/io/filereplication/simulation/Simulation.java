@@ -65,11 +65,11 @@ final class Simulation {
             kernel.run(() -> {
                 Ending ending = new Ending(world, wanted, timeout);
                 if (chosen.hasStalls()) {
-                    new Stalls(world, ending).run();
+                    new StallScenario(world, ending).run();
                 } else if (chosen instanceof Placements.Settings) {
                     new Placements(world, ending).run();
-                } else if (chosen instanceof Removals.Settings) {
-                    new Removals(world, ending).run();
+                } else if (chosen instanceof VoterRemovals.Settings) {
+                    new VoterRemovals(world, ending).run();
                 } else if (!chosen.hasCallers()) {
                     disturbance.run();
                     ending.run();

@@ -23,7 +23,7 @@ final class SimulationMain {
             "simulation.callers", Variant.CALLERS,
             "simulation.stalls", Variant.STALLS,
             "simulation.placements", Placements.VARIANT,
-            "simulation.removals", Removals.VARIANT);
+            "simulation.removals", VoterRemovals.VARIANT);
 
     private static final Variant VARIANT = WORKLOADS.keySet().stream()
             .sorted()

@@ -75,7 +75,7 @@ final class SimulationTest {
     @Test
     @Tag("slow")
     void aRemovedVoterTakesNoOnlyCopyWithIt() {
-        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_REMOVALS, () -> Removals.VARIANT).run(KERNELS);
+        SeedRange.Result result = new SeedRange(1, SEEDS_WITH_REMOVALS, () -> VoterRemovals.VARIANT).run(KERNELS);
 
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }
@@ -84,7 +84,7 @@ final class SimulationTest {
     @Tag("slow")
     void theSameSeedGivesTheSameTrace() {
         runTwice(1, Placements.VARIANT);
-        runTwice(1, Removals.VARIANT);
+        runTwice(1, VoterRemovals.VARIANT);
         LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.NONE));
         LongStream.rangeClosed(1, 4).forEach(seed -> runTwice(seed, Variant.CALLERS));
     }

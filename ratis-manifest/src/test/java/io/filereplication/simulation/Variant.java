@@ -52,7 +52,7 @@ interface Variant {
         }
     };
 
-    /** The real code with the default limits, under {@link Stalls}. */
+    /** The real code with the default limits, under {@link StallScenario}. */
     Variant STALLS = new Variant() {
         @Override
         public boolean hasStalls() {
@@ -69,7 +69,7 @@ interface Variant {
         return false;
     }
 
-    /** True if {@link Stalls} decides what happens. */
+    /** True if {@link StallScenario} decides what happens. */
     default boolean hasStalls() {
         return false;
     }

@@ -41,7 +41,7 @@ final class World {
     private final Checks checks;
     private final CheckCounts<Check, Excuse> counts = Excuse.newCounts();
     private final Promises promises;
-    private final Readers readers = new Readers(this);
+    private final CheckingReader readers = new CheckingReader(this);
     private final Rotation rotation;
     private final Variant variant;
     private final int copies;
@@ -140,7 +140,7 @@ final class World {
         return attached.contains(bytes);
     }
 
-    Readers readers() {
+    CheckingReader readers() {
         return readers;
     }
 

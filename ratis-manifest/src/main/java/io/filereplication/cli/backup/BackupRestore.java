@@ -2,9 +2,9 @@ package io.filereplication.cli.backup;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.cli.change.ChangeSplitter;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.change.Commit;
-import io.filereplication.cli.change.Operation;
-import io.filereplication.cli.change.Parts;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.Spool;
@@ -84,9 +84,9 @@ final class BackupRestore {
                     + StoredBackups.describe(other, now));
         }
         int code;
-        try (Parts parts = Parts.inSafeOrder();
-                Spool<Operation> puts = Spool.inOrder(Operation.CODEC);
-                Spool<Operation> deletes = Spool.sorted(Operation.CODEC, Comparator.comparing(Operation::path));
+        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
+                Spool<ChangeStep> puts = Spool.inOrder(ChangeStep.CODEC);
+                Spool<ChangeStep> deletes = Spool.sorted(ChangeStep.CODEC, Comparator.comparing(ChangeStep::path));
                 Spool<FileLife> deleted = Spool.inOrder(FileLife.CODEC)) {
             // A delete may have to precede a put that comes earlier in path order.
             compare(command.delete ? puts::add : parts::add, deletes, deleted);
@@ -106,7 +106,7 @@ final class BackupRestore {
         return lost > 0 ? ExitCode.NOT_FOUND.number() : code;
     }
 
-    private void addAll(Spool<Operation> operations, Parts parts) throws CommandFailure, IOException {
+    private void addAll(Spool<ChangeStep> operations, ChangeSplitter parts) throws CommandFailure, IOException {
         operations.read().forEach(operation -> {
             parts.add(operation);
             if (command.dryRun && operation.source().isEmpty()) {
@@ -115,7 +115,7 @@ final class BackupRestore {
         });
     }
 
-    private void compare(Spool.Sink<Operation> puts, Spool<Operation> deletes, Spool<FileLife> deleted)
+    private void compare(Spool.Sink<ChangeStep> puts, Spool<ChangeStep> deletes, Spool<FileLife> deleted)
             throws CommandFailure, IOException {
         // With no files, the request only makes the node's manifest current.
         confirm(puts);
@@ -137,7 +137,7 @@ final class BackupRestore {
         }
     }
 
-    private void restore(Step<FileEntry> step, Spool.Sink<Operation> puts) throws CommandFailure, IOException {
+    private void restore(Step<FileEntry> step, Spool.Sink<ChangeStep> puts) throws CommandFailure, IOException {
         FileEntry present = step.entry();
         if (!add(step, present == null ? "restored" : "replaced", puts)) {
             return;
@@ -157,7 +157,7 @@ final class BackupRestore {
     }
 
     /** Returns false if the backup cannot provide the file. */
-    private boolean add(Step<FileEntry> step, String action, Spool.Sink<Operation> puts)
+    private boolean add(Step<FileEntry> step, String action, Spool.Sink<ChangeStep> puts)
             throws CommandFailure, IOException {
         FileEntry wanted = Objects.requireNonNull(step.source());
         Path file = backup.directory().resolve(source.inBackup(step.path()));
@@ -172,15 +172,15 @@ final class BackupRestore {
         if (command.dryRun) {
             command.printPlan(step.path(), action);
         }
-        puts.accept(Operation.restore(file, wanted, step.entry()));
+        puts.accept(ChangeStep.restore(file, wanted, step.entry()));
         return true;
     }
 
     /** Makes the node hash the {@link #unconfirmed} files, and restores those whose bytes it does not have. */
-    private void confirm(Spool.Sink<Operation> puts) throws CommandFailure, IOException {
+    private void confirm(Spool.Sink<ChangeStep> puts) throws CommandFailure, IOException {
         Set<ByteString> lacking = canConfirm ? lacking() : Set.of();
         for (Step<FileEntry> step : unconfirmed) {
-            if (lacking.contains(Operation.bytes(step.path()))) {
+            if (lacking.contains(ChangeStep.bytes(step.path()))) {
                 boolean unused = add(step, "repaired", puts);
             } else {
                 same++;
@@ -191,7 +191,7 @@ final class BackupRestore {
 
     private Set<ByteString> lacking() throws CommandFailure {
         PathsProto.Builder files = PathsProto.newBuilder();
-        unconfirmed.forEach(step -> files.addPaths(Operation.bytes(step.path())));
+        unconfirmed.forEach(step -> files.addPaths(ChangeStep.bytes(step.path())));
         Set<ByteString> lacking = new HashSet<>();
         DoneProto done = command.node.runIfKnown(RequestProto.newBuilder().setLacking(files), reply -> {
             if (reply.hasFinding()) {
@@ -207,7 +207,7 @@ final class BackupRestore {
         return lacking;
     }
 
-    private void notInBackup(Step<FileEntry> step, Spool<Operation> deletes, Spool<FileLife> deleted)
+    private void notInBackup(Step<FileEntry> step, Spool<ChangeStep> deletes, Spool<FileLife> deleted)
             throws IOException {
         FilePath path = step.path();
         others++;
@@ -215,7 +215,7 @@ final class BackupRestore {
             if (Backup.isBeside(backup.prefix(), source.inBackup(path)) && beside++ == 0) {
                 firstBeside = path;
             }
-            Operation delete = Operation.delete(path).expecting(path, step.entry());
+            ChangeStep delete = ChangeStep.delete(path).expecting(path, step.entry());
             deletes.add(step.action() == Action.IN_THE_WAY ? delete.inTheWay() : delete);
             deleted.add(FileLife.registered(Objects.requireNonNull(step.entry())));
         } else if (command.dryRun || others <= MAX_NAMED_OTHERS) {

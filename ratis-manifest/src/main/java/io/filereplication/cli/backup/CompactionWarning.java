@@ -17,7 +17,8 @@ import org.jspecify.annotations.Nullable;
 final class CompactionWarning implements AutoCloseable {
     private static final int MAX_EXAMPLES = 20;
     private static final Comparator<FileLife> BY_INDEX = Comparator.comparingLong(FileLife::logIndex);
-    private static final Comparator<FileLife> BY_VERSION = Directories.ORDER.thenComparingLong(FileLife::createdMillis);
+    private static final Comparator<FileLife> BY_VERSION =
+            DirectoryLister.ORDER.thenComparingLong(FileLife::createdMillis);
 
     private final RestoreCommand command;
     private final Spool<FileLife> restored = Spool.sorted(FileLife.CODEC, BY_INDEX);
@@ -91,7 +92,7 @@ final class CompactionWarning implements AutoCloseable {
     }
 
     private void addFilesAfterRestore(Spool<FileLife> files) throws CommandFailure, IOException {
-        try (Directories directories = new Directories()) {
+        try (DirectoryLister directories = new DirectoryLister()) {
             restored.read().forEach(file -> {
                 files.add(file);
                 directories.add(file.directory());

@@ -70,7 +70,7 @@ record FileLife(FilePath path, long sizeBytes, long logIndex, long createdMillis
     }
 
     String directory() {
-        return Directories.of(path.value());
+        return DirectoryLister.of(path.value());
     }
 
     long heapBytes() {

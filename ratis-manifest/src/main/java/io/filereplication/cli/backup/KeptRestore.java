@@ -2,10 +2,10 @@ package io.filereplication.cli.backup;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.cli.change.ChangeSplitter;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.change.Commit;
-import io.filereplication.cli.change.Operation;
-import io.filereplication.cli.change.Parts;
-import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
@@ -69,7 +69,7 @@ final class KeptRestore {
     }
 
     int run(Commit commit) throws CommandFailure, IOException {
-        try (Parts parts = Parts.inSafeOrder();
+        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
                 RemovalTimeline removals = new RemovalTimeline()) {
             DoneProto listed = choose(parts, removals);
             if (listed == null) {
@@ -89,7 +89,7 @@ final class KeptRestore {
                     "The node has an older release, which restores only deleted files: name each file, and give no options");
         }
         for (String path : paths.named()) {
-            commit.add(Operation.restoreDeleted(Paths.file(path), command.replace));
+            commit.add(ChangeStep.restoreDeleted(Paths.file(path), command.replace));
             KeptVersions versions = new KeptVersions(ofPath -> {
                 KeptVersions.Version last = ofPath.get(ofPath.size() - 1);
                 if (last.entry().path().value().equals(path)) {
@@ -107,12 +107,13 @@ final class KeptRestore {
     }
 
     /** Returns the node's last reply, or null if the node is too old to list versions. */
-    private @Nullable DoneProto choose(Parts parts, RemovalTimeline removals) throws CommandFailure, IOException {
+    private @Nullable DoneProto choose(ChangeSplitter parts, RemovalTimeline removals)
+            throws CommandFailure, IOException {
         VersionsProto.Builder request = VersionsProto.newBuilder().addAllRestored(paths.outermost());
         KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, parts, removals));
         var done = command.node.runIfKnown(RequestProto.newBuilder().setVersions(request), reply -> {
             if (reply.hasFinding()) {
-                outdated.add(Operation.path(reply.getFinding().getPath()));
+                outdated.add(ChangeStep.path(reply.getFinding().getPath()));
             } else if (reply.hasDeleted()) {
                 versions.accept(reply);
             } else {
@@ -123,7 +124,7 @@ final class KeptRestore {
         return done;
     }
 
-    private void choose(List<KeptVersions.Version> ofPath, Parts parts, RemovalTimeline removals)
+    private void choose(List<KeptVersions.Version> ofPath, ChangeSplitter parts, RemovalTimeline removals)
             throws CommandFailure, IOException {
         FilePath path = ofPath.get(0).entry().path();
         KeptVersions.Version chosen = ofPath.stream()
@@ -154,7 +155,7 @@ final class KeptRestore {
         if (command.dryRun) {
             command.printPlan(path, present == null ? "restored" : "replaced");
         }
-        parts.add(Operation.restoreKept(chosen.entry(), present));
+        parts.add(ChangeStep.restoreKept(chosen.entry(), present));
     }
 
     private boolean isWanted(KeptVersions.Version version) {
@@ -205,7 +206,7 @@ final class KeptRestore {
         words.addAll(paths.named());
         return "To undo only the last removal (" + Amounts.files(last.files())
                 + "), check that it is not a compaction, and use this command instead: fr restore " + last.bounds()
-                + " " + Arguments.forShell(words);
+                + " " + ArgumentCheck.forShell(words);
     }
 
     private void requireUnregistered() throws CommandFailure, IOException {

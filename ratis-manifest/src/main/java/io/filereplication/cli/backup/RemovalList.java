@@ -66,7 +66,7 @@ final class RemovalList implements AutoCloseable {
 
     /** Returns the sorted times of the removals that look like a compaction. */
     private long[] compactionTimes(DoneProto listed) throws CommandFailure, IOException {
-        try (Directories directories = new Directories();
+        try (DirectoryLister directories = new DirectoryLister();
                 Spool<FileLife> created =
                         Spool.sorted(FileLife.CODEC, BY_DIRECTORY.thenComparingLong(FileLife::createdMillis));
                 Spool<FileLife> deleted =

@@ -21,7 +21,7 @@ final class RestoredPaths {
     RestoredPaths(List<String> arguments) throws CommandFailure {
         for (String argument : arguments) {
             Name unused = Name.of(argument);
-            directories.add(Directories.of(argument));
+            directories.add(DirectoryLister.of(argument));
         }
         named = new LinkedHashSet<>(arguments);
         unmatched = new LinkedHashSet<>(arguments);
@@ -76,7 +76,7 @@ final class RestoredPaths {
 
     /** Returns true if an argument names the directory of {@code path}, or a file in that directory. */
     boolean sharesDirectory(FilePath path) {
-        return directories.contains(Directories.of(path.value()));
+        return directories.contains(DirectoryLister.of(path.value()));
     }
 
     /** The arguments that have chosen nothing so far. */

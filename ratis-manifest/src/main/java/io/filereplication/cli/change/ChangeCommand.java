@@ -105,16 +105,16 @@ public final class ChangeCommand extends ControlCommand {
     private void put(String put, Map<String, String> all) throws CommandFailure {
         int sign = afterSource(put);
         useInput(put.substring(0, sign));
-        commit.add(Operation.put(put.substring(0, sign), put.substring(sign + 1), all));
+        commit.add(ChangeStep.put(put.substring(0, sign), put.substring(sign + 1), all));
     }
 
     private void delete(String path) throws CommandFailure {
-        commit.add(Operation.delete(Paths.file(path)));
+        commit.add(ChangeStep.delete(Paths.file(path)));
     }
 
     /** Rejects a second use of the standard input, which would be an empty list or replace a file by an empty one. */
     private void useInput(@Nullable String source) throws CommandFailure {
-        if (Operation.STANDARD_INPUT.equals(source) && inputs++ > 0) {
+        if (ChangeStep.STANDARD_INPUT.equals(source) && inputs++ > 0) {
             throw ExitCode.USAGE.because("The standard input can be read only once: name a file for one '-'");
         }
     }
@@ -128,7 +128,7 @@ public final class ChangeCommand extends ControlCommand {
         requireNames(put, first, "--put");
         for (int sign = first; sign > 0; sign = put.indexOf('=', sign + 1)) {
             String source = put.substring(0, sign);
-            if (source.equals(Operation.STANDARD_INPUT)
+            if (source.equals(ChangeStep.STANDARD_INPUT)
                     || (Files.exists(Path.of(source)) && !Files.isDirectory(Path.of(source)))) {
                 requireNames(put, sign, "--put");
                 return sign;

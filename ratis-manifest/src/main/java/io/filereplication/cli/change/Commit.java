@@ -43,11 +43,11 @@ public final class Commit {
     public final Consent consent = new Consent();
 
     private final ChangeProto.Builder change = ChangeProto.newBuilder();
-    private final List<Operation> operations = new ArrayList<>();
+    private final List<ChangeStep> operations = new ArrayList<>();
     private boolean isLossChecked;
 
     /** Adds a step to the change that {@link #run} makes. */
-    public void add(Operation operation) throws CommandFailure {
+    public void add(ChangeStep operation) throws CommandFailure {
         if (operations.size() >= Change.MAX_OPERATIONS) {
             throw tooLarge("more than " + Change.MAX_OPERATIONS + " files");
         }
@@ -81,7 +81,7 @@ public final class Commit {
     /** Makes the change on the node of {@code command}, and prints the results. Returns the exit code. The next change begins empty. */
     public int run(ControlCommand command) throws CommandFailure, IOException {
         RequestProto request = takeRequest();
-        Queue<List<Operation>> only = new ArrayDeque<>(List.of(operations));
+        Queue<List<ChangeStep>> only = new ArrayDeque<>(List.of(operations));
         checkLoss(only::poll, command);
         Submission.Outcome outcome;
         try (Submission submission = new Submission(command, request, operations);
@@ -95,13 +95,13 @@ public final class Commit {
     }
 
     /** The end of a dry run: warns if the changes could not be undone, and returns the exit code. */
-    public static int preview(Parts parts, ControlCommand command) throws CommandFailure, IOException {
+    public static int preview(ChangeSplitter parts, ControlCommand command) throws CommandFailure, IOException {
         boolean unused = Consent.warnOfLoss(parts.changes(), command);
         return ExitCode.OK.number();
     }
 
     /** Warns and asks if {@code changes} cannot be undone. Only the first call of a command has an effect, because it precedes all changes. */
-    void checkLoss(Spool.Cursor<List<Operation>> changes, ControlCommand command) throws CommandFailure, IOException {
+    void checkLoss(Spool.Cursor<List<ChangeStep>> changes, ControlCommand command) throws CommandFailure, IOException {
         if (!isLossChecked) {
             isLossChecked = true;
             boolean unused = hasCopies();
@@ -139,16 +139,19 @@ public final class Commit {
     }
 
     /** Makes the changes of {@code parts}, and prints the results. Returns the exit code of the last change that did not do everything, or 0. */
-    public int runAll(Parts parts, ControlCommand command) throws CommandFailure, IOException {
+    public int runAll(ChangeSplitter parts, ControlCommand command) throws CommandFailure, IOException {
         return runAll(parts, command, entry -> print(entry, command), finding -> print(finding, command));
     }
 
     /**
-     * Like {@link #runAll(Parts, ControlCommand)}, but passes the results on. The node copies the small files of one part while it commits the part
+     * Like {@link #runAll(ChangeSplitter, ControlCommand)}, but passes the results on. The node copies the small files of one part while it commits the part
      * before. No part is committed before the earlier ones have succeeded.
      */
     public int runAll(
-            Parts parts, ControlCommand command, Spool.Sink<FileEntry> entries, Spool.Sink<FindingProto> findings)
+            ChangeSplitter parts,
+            ControlCommand command,
+            Spool.Sink<FileEntry> entries,
+            Spool.Sink<FindingProto> findings)
             throws CommandFailure, IOException {
         checkLoss(parts.changes(), command);
         if (!parts.isOneChange()) {
@@ -156,11 +159,11 @@ public final class Commit {
         }
         int code = ExitCode.OK.number();
         long done = 0;
-        Spool.Cursor<List<Operation>> changes = parts.changes();
+        Spool.Cursor<List<ChangeStep>> changes = parts.changes();
         Submission prepared = null;
         try {
-            for (List<Operation> part = changes.next(); part != null; ) {
-                List<Operation> next = changes.next();
+            for (List<ChangeStep> part = changes.next(); part != null; ) {
+                List<ChangeStep> next = changes.next();
                 Submission.Outcome outcome;
                 try (Progress progress = command.output.progress(command.streams);
                         Submission current =
@@ -186,21 +189,21 @@ public final class Commit {
         return code;
     }
 
-    private Submission begin(List<Operation> part, ControlCommand command) throws CommandFailure {
+    private Submission begin(List<ChangeStep> part, ControlCommand command) throws CommandFailure {
         part.forEach(operation -> change.mergeFrom(operation.request()));
         return new Submission(command, takeRequest(), part);
     }
 
     /** Returns true if the part is small, can be read twice, and depends on no file that another part changes. */
-    private static boolean mayOverlap(List<Operation> part) {
+    private static boolean mayOverlap(List<ChangeStep> part) {
         return part.stream()
-                        .allMatch(each -> each.kind() == Operation.Kind.PUT_FOUND
+                        .allMatch(each -> each.kind() == ChangeStep.Kind.PUT_FOUND
                                 && each.request().getPuts(0).getSamePath().isEmpty())
-                && part.stream().mapToLong(Operation::sizeBytes).sum() <= MAX_OVERLAPPING_BYTES;
+                && part.stream().mapToLong(ChangeStep::sizeBytes).sum() <= MAX_OVERLAPPING_BYTES;
     }
 
     /** Returns null after a failure. The part then begins again in its turn, so that the outcome of the part before is reported first. */
-    private @Nullable Submission prepare(List<Operation> part, ControlCommand command, Progress progress) {
+    private @Nullable Submission prepare(List<ChangeStep> part, ControlCommand command, Progress progress) {
         Submission submission = null;
         try {
             submission = begin(part, command);

@@ -27,13 +27,13 @@ public final class Consent {
     private boolean isGiven;
 
     /** Warns and returns true if the files that these changes delete and replace do not all fit into the node's trash. An older node cannot tell. */
-    static boolean warnOfLoss(Spool.Cursor<List<Operation>> changes, ControlCommand command)
+    static boolean warnOfLoss(Spool.Cursor<List<ChangeStep>> changes, ControlCommand command)
             throws CommandFailure, IOException {
         long files = 0;
         long countedBytes = 0;
         long maxBytes = 0;
-        for (List<Operation> change = changes.next(); change != null; change = changes.next()) {
-            List<ByteString> paths = Operation.mayLoseFiles(change);
+        for (List<ChangeStep> change = changes.next(); change != null; change = changes.next()) {
+            List<ByteString> paths = ChangeStep.mayLoseFiles(change);
             if (paths.isEmpty()) {
                 continue;
             }

@@ -103,9 +103,9 @@ public abstract class CopyCommand extends ControlCommand {
                 CopyStepProto.parser(),
                 step -> CopyStepProto.newBuilder()
                         .setFrom(ManifestCodec.message(step.from))
-                        .setTo(Operation.bytes(step.to))
+                        .setTo(ChangeStep.bytes(step.to))
                         .build(),
-                message -> new Step(ManifestCodec.entry(message.getFrom()), Operation.path(message.getTo())),
+                message -> new Step(ManifestCodec.entry(message.getFrom()), ChangeStep.path(message.getTo())),
                 step -> 100L + step.to.utf8Length() + Registered.heapBytes(step.from));
     }
 
@@ -121,8 +121,8 @@ public abstract class CopyCommand extends ControlCommand {
             }
         }
         Name target = target(paths.get(paths.size() - 1));
-        try (Parts parts = Parts.inSafeOrder();
-                Parts parking = Parts.inGivenOrder()) {
+        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
+                ChangeSplitter parking = ChangeSplitter.inGivenOrder()) {
             plan(target, parts, parking);
             if (parts.size() == 0 && !output.quiet) {
                 streams.notice("There is nothing to " + (isMove ? "move" : "copy"));
@@ -138,8 +138,8 @@ public abstract class CopyCommand extends ControlCommand {
 
     /** Plans again, because the markers have new paths and versions. */
     private int moveAfterParking(@Nullable Name target) throws CommandFailure, IOException {
-        try (Parts parts = Parts.inSafeOrder();
-                Parts unused = Parts.inGivenOrder()) {
+        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
+                ChangeSplitter unused = ChangeSplitter.inGivenOrder()) {
             plan(target, parts, unused);
             return commit.runAll(parts, this);
         } catch (CommandFailure e) {
@@ -152,7 +152,8 @@ public abstract class CopyCommand extends ControlCommand {
     }
 
     /** @param parking gets the moves that park the markers of the source directories */
-    private void plan(@Nullable Name target, Parts parts, Parts parking) throws CommandFailure, IOException {
+    private void plan(@Nullable Name target, ChangeSplitter parts, ChangeSplitter parking)
+            throws CommandFailure, IOException {
         try (RegisteredFiles files = registeredFiles();
                 Spool<Step> steps = Spool.sorted(Step.CODEC, Comparator.comparing(Step::to))) {
             files.awaitCurrent();
@@ -169,7 +170,8 @@ public abstract class CopyCommand extends ControlCommand {
     }
 
     /** Takes the folders of S3 along. A folder that the target already has, or that can be in no bucket, is not created. */
-    private void planFolders(String directory, RegisteredFiles files, Parts parts) throws CommandFailure, IOException {
+    private void planFolders(String directory, RegisteredFiles files, ChangeSplitter parts)
+            throws CommandFailure, IOException {
         Set<String> planned = new HashSet<>();
         for (Name source : sources.values()) {
             for (FileEntry marker :
@@ -184,11 +186,11 @@ public abstract class CopyCommand extends ControlCommand {
                 if (to != null && planned.add(folder) && files.file(to) == null) {
                     parts.add(
                             isMove
-                                    ? Operation.move(marker, to)
-                                    : Operation.copy(
+                                    ? ChangeStep.move(marker, to)
+                                    : ChangeStep.copy(
                                             marker, to, marker.attributes().asMap()));
                 } else if (isMove) {
-                    parts.add(Operation.delete(marker.path()));
+                    parts.add(ChangeStep.delete(marker.path()));
                 }
             }
         }
@@ -226,7 +228,12 @@ public abstract class CopyCommand extends ControlCommand {
     }
 
     private void plan(
-            Name source, @Nullable Name target, boolean isInto, RegisteredFiles files, Spool<Step> steps, Parts parking)
+            Name source,
+            @Nullable Name target,
+            boolean isInto,
+            RegisteredFiles files,
+            Spool<Step> steps,
+            ChangeSplitter parking)
             throws CommandFailure, IOException {
         String directory = target == null ? "" : target.prefix();
         FileEntry file = files.file(source.path());
@@ -250,19 +257,19 @@ public abstract class CopyCommand extends ControlCommand {
             String path = entry.path().value();
             int slash = path.lastIndexOf('/') + 1;
             String name = path.substring(slash);
-            if (isMove && name.startsWith(PARKED) && Parts.isMarker(name.substring(PARKED.length()))) {
+            if (isMove && name.startsWith(PARKED) && ChangeSplitter.isMarker(name.substring(PARKED.length()))) {
                 name = name.substring(PARKED.length());
-            } else if (isMove && Parts.isMarker(name)) {
+            } else if (isMove && ChangeSplitter.isMarker(name)) {
                 park(entry, path.substring(0, slash) + PARKED + name, parking);
             }
             add(entry, Paths.file(directory + path.substring(length, slash) + name), steps);
         });
     }
 
-    private static void park(FileEntry marker, String parked, Parts parking) throws IOException {
+    private static void park(FileEntry marker, String parked, ChangeSplitter parking) throws IOException {
         try {
             FilePath path = FilePath.of(parked);
-            parking.add(Operation.move(marker, path).expecting(path, null));
+            parking.add(ChangeStep.move(marker, path).expecting(path, null));
         } catch (InvalidFilePathException e) {
             // The longer name does not fit into a path, so this marker leaves last.
         }
@@ -285,7 +292,8 @@ public abstract class CopyCommand extends ControlCommand {
     }
 
     /** @param hasFiles false if the manifest has no file below the target, which saves a request for each step */
-    private void check(Spool<Step> steps, boolean hasFiles, @Nullable Name target, RegisteredFiles files, Parts parts)
+    private void check(
+            Spool<Step> steps, boolean hasFiles, @Nullable Name target, RegisteredFiles files, ChangeSplitter parts)
             throws CommandFailure, IOException {
         FileEntry atTarget = target == null ? null : files.file(target.path());
         Spool.Cursor<Step> sorted = steps.read();
@@ -306,7 +314,7 @@ public abstract class CopyCommand extends ControlCommand {
     }
 
     /** An equal file at the new path is no obstacle, so an interrupted command can be run again. */
-    private void add(Step step, @Nullable FileEntry present, Parts parts) throws CommandFailure, IOException {
+    private void add(Step step, @Nullable FileEntry present, ChangeSplitter parts) throws CommandFailure, IOException {
         FileEntry from = step.from();
         boolean isEqual =
                 present != null && present.hasContentOf(from) && S3Files.hasAttributes(present, from.attributes());
@@ -315,9 +323,10 @@ public abstract class CopyCommand extends ControlCommand {
                     + ". Nothing was done: replace it with --force, or name another target");
         }
         if (isMove) {
-            parts.add(Operation.move(from, step.to()).expecting(step.to(), present));
+            parts.add(ChangeStep.move(from, step.to()).expecting(step.to(), present));
         } else if (!isEqual) {
-            parts.add(Operation.copy(from, step.to(), from.attributes().asMap()).expecting(step.to(), present));
+            parts.add(
+                    ChangeStep.copy(from, step.to(), from.attributes().asMap()).expecting(step.to(), present));
         }
     }
 }

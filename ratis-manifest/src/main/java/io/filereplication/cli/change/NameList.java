@@ -69,11 +69,11 @@ public final class NameList {
      */
     public static void each(String list, Streams streams, Sink<String> names, Sink<String> invalid)
             throws CommandFailure, IOException {
-        if (list.equals(Operation.STANDARD_INPUT)) {
+        if (list.equals(ChangeStep.STANDARD_INPUT)) {
             new NameList("the standard input", streams, names, invalid).read(streams.in());
             return;
         }
-        Operation.requireFile(Path.of(list));
+        ChangeStep.requireFile(Path.of(list));
         try (InputStream bytes = Files.newInputStream(Path.of(list))) {
             new NameList(list, streams, names, invalid).read(bytes);
         }

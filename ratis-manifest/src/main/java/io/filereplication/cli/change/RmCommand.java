@@ -30,10 +30,10 @@ public final class RmCommand extends ControlCommand {
     private static final Spool.Codec<Name, NameProto> NAMES = new Spool.Codec<>(
             NameProto.parser(),
             name -> NameProto.newBuilder()
-                    .setPath(Operation.bytes(name.path()))
+                    .setPath(ChangeStep.bytes(name.path()))
                     .setIsDirectory(name.isDirectory())
                     .build(),
-            message -> new Name(Operation.path(message.getPath()), message.getIsDirectory()),
+            message -> new Name(ChangeStep.path(message.getPath()), message.getIsDirectory()),
             name -> 80L + name.path().utf8Length());
 
     @Parameters(arity = "0..*", paramLabel = "PATH", description = "Paths in the cluster.")
@@ -80,7 +80,7 @@ public final class RmCommand extends ControlCommand {
         }
         // All names are checked before the first is deleted.
         try (Spool<Name> names = Spool.inOrder(NAMES);
-                Parts parts = list == null ? Parts.inSafeOrder() : Parts.inGivenOrder()) {
+                ChangeSplitter parts = list == null ? ChangeSplitter.inSafeOrder() : ChangeSplitter.inGivenOrder()) {
             for (String path : paths) {
                 names.add(name(path));
             }
@@ -109,8 +109,8 @@ public final class RmCommand extends ControlCommand {
         return name;
     }
 
-    private void removeFiles(Spool.Cursor<Name> names, Parts parts) throws CommandFailure, IOException {
-        names.forEach(name -> parts.add(Operation.delete(name.path())));
+    private void removeFiles(Spool.Cursor<Name> names, ChangeSplitter parts) throws CommandFailure, IOException {
+        names.forEach(name -> parts.add(ChangeStep.delete(name.path())));
         if (list == null && !parts.isOneChange()) {
             throw ExitCode.USAGE.because(
                     parts.size() + " paths do not fit into one change. Nothing was done: give them with --files-from");
@@ -122,7 +122,7 @@ public final class RmCommand extends ControlCommand {
                     Commit.print(finding, this);
                 }
                 if (!isRemoved) {
-                    absent.add(new Name(Operation.path(finding.getPath()), false));
+                    absent.add(new Name(ChangeStep.path(finding.getPath()), false));
                 }
             });
             if (absent.size() > 0) {
@@ -153,22 +153,22 @@ public final class RmCommand extends ControlCommand {
         code = ExitCode.NOT_FOUND.number();
     }
 
-    private void removeTrees(Spool.Cursor<Name> names, Parts parts) throws CommandFailure, IOException {
+    private void removeTrees(Spool.Cursor<Name> names, ChangeSplitter parts) throws CommandFailure, IOException {
         try (RegisteredFiles files = registeredFiles()) {
             files.awaitCurrent();
             if (all) {
-                files.below("", entry -> parts.add(Operation.delete(entry.path())));
+                files.below("", entry -> parts.add(ChangeStep.delete(entry.path())));
             }
             for (Name name = names.next(); name != null; name = names.next()) {
                 if (files.file(name) != null) {
-                    parts.add(Operation.delete(name.path()));
+                    parts.add(ChangeStep.delete(name.path()));
                     continue;
                 }
                 List<FileEntry> folders = files.folders(name.prefix());
                 for (FileEntry marker : folders) {
-                    parts.add(Operation.delete(marker.path()));
+                    parts.add(ChangeStep.delete(marker.path()));
                 }
-                if (files.below(name.prefix(), entry -> parts.add(Operation.delete(entry.path()))) == 0
+                if (files.below(name.prefix(), entry -> parts.add(ChangeStep.delete(entry.path()))) == 0
                         && folders.isEmpty()) {
                     foundNothing(name, files);
                 }

@@ -33,11 +33,11 @@ import org.jspecify.annotations.Nullable;
 final class Submission implements AutoCloseable {
     private final ControlCommand command;
     private final ControlClient client;
-    private final List<Operation> puts;
+    private final List<ChangeStep> puts;
     private int sent;
 
     /** Sends the request. A change without files is made at once. */
-    Submission(ControlCommand command, RequestProto request, List<Operation> operations) throws CommandFailure {
+    Submission(ControlCommand command, RequestProto request, List<ChangeStep> operations) throws CommandFailure {
         this.command = command;
         this.puts = operations.stream().filter(each -> !each.source().isEmpty()).toList();
         this.client = command.node.connect();
@@ -87,11 +87,11 @@ final class Submission implements AutoCloseable {
         }
     }
 
-    private static OfferProto offerOf(Operation operation) throws CommandFailure {
+    private static OfferProto offerOf(ChangeStep operation) throws CommandFailure {
         String source = operation.source();
         OfferProto offer =
-                source.equals(Operation.STANDARD_INPUT) ? OfferProto.getDefaultInstance() : Offer.of(Path.of(source));
-        if (operation.kind() == Operation.Kind.PUT_FOUND && !offer.getPath().equals(source)) {
+                source.equals(ChangeStep.STANDARD_INPUT) ? OfferProto.getDefaultInstance() : Offer.of(Path.of(source));
+        if (operation.kind() == ChangeStep.Kind.PUT_FOUND && !offer.getPath().equals(source)) {
             // A pipe would block the command, and a link may lead out of the tree.
             throw Commit.changed(source, "it is gone, or no longer a regular file");
         }
@@ -99,7 +99,7 @@ final class Submission implements AutoCloseable {
     }
 
     private void upload(String source, Progress progress) throws CommandFailure, IOException {
-        if (source.equals(Operation.STANDARD_INPUT)) {
+        if (source.equals(ChangeStep.STANDARD_INPUT)) {
             upload(command.streams.in(), null, progress);
             return;
         }

@@ -64,12 +64,12 @@ public final class StatusCommand extends ControlCommand {
     @Override
     public Integer call() throws CommandFailure, InterruptedException {
         if (watch == null) {
-            GroupStatus status = pollUntilApplied();
+            StatusOutput status = pollUntilApplied();
             show(status);
             streams.requireWritten();
             return (!check || status.group().isHealthy() ? ExitCode.OK : ExitCode.NOT_WELL).number();
         }
-        GroupStatus status = poll(-1);
+        StatusOutput status = poll(-1);
         clear();
         show(status);
         // An error means that nobody reads the output any more.
@@ -84,9 +84,9 @@ public final class StatusCommand extends ControlCommand {
      * Polls until all members have applied the present commit index, or until the timeout. A member that makes no
      * progress is then reported.
      */
-    private GroupStatus pollUntilApplied() throws CommandFailure, InterruptedException {
+    private StatusOutput pollUntilApplied() throws CommandFailure, InterruptedException {
         long end = System.nanoTime() + timeout.toNanos();
-        GroupStatus status = poll(-1);
+        StatusOutput status = poll(-1);
         long due = status.group().committedIndex();
         while (!status.group().hasApplied(due) && System.nanoTime() - end < 0) {
             TimeUnit.MILLISECONDS.sleep(PAUSE_MILLIS);
@@ -96,9 +96,9 @@ public final class StatusCommand extends ControlCommand {
     }
 
     /** Polls again. The watch continues if the node is unreachable, because the user may be waiting for its restart. */
-    private GroupStatus refresh(GroupStatus before) {
+    private StatusOutput refresh(StatusOutput before) {
         try {
-            GroupStatus status = poll(before.group().committedIndex());
+            StatusOutput status = poll(before.group().committedIndex());
             clear();
             show(status);
             return status;
@@ -116,17 +116,17 @@ public final class StatusCommand extends ControlCommand {
         }
     }
 
-    private void show(GroupStatus status) {
+    private void show(StatusOutput status) {
         status.lines(output.json).forEach(streams::result);
         streams.out().flush();
     }
 
-    private GroupStatus poll(long due) throws CommandFailure {
+    private StatusOutput poll(long due) throws CommandFailure {
         List<MemberProto> replies = new ArrayList<>();
         MembersProto.Builder members =
                 MembersProto.newBuilder().setWaitMillis(local ? 0 : Math.max(1, timeout.toMillis()));
         DoneProto done =
                 node.run(RequestProto.newBuilder().setStatus(members), reply -> replies.add(reply.getMember()));
-        return GroupStatus.of(replies, due).titled(done.getGroup(), done.getGroupId(), !local);
+        return StatusOutput.of(replies, due).titled(done.getGroup(), done.getGroupId(), !local);
     }
 }

@@ -1,6 +1,6 @@
 package io.filereplication.cli.cluster;
 
-import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
@@ -63,7 +63,7 @@ public final class VerifyCommand extends ControlCommand {
     static final class SizeConverter implements ITypeConverter<Long> {
         @Override
         public Long convert(String value) {
-            return Arguments.bytes(value);
+            return ArgumentCheck.bytes(value);
         }
     }
 

@@ -1,7 +1,7 @@
 package io.filereplication.cli.read;
 
 import io.filereplication.FileEntry;
-import io.filereplication.cli.cluster.GroupStatus;
+import io.filereplication.cli.cluster.StatusOutput;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.RegisteredFiles;
@@ -112,7 +112,7 @@ public final class DuCommand extends ControlCommand {
         Json json = Json.of("path", sum.path)
                 .put("files", sum.files)
                 .put("size_bytes", sum.bytes)
-                .putIf(sum.path.isEmpty(), "trash", GroupStatus.json(trash));
+                .putIf(sum.path.isEmpty(), "trash", StatusOutput.json(trash));
         report(
                 json,
                 String.format(

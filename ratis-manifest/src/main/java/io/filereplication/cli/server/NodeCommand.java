@@ -1,6 +1,6 @@
 package io.filereplication.cli.server;
 
-import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeProperties;
@@ -46,7 +46,7 @@ public final class NodeCommand implements Callable<Integer> {
 
     @Override
     public Integer call() throws CommandFailure, InterruptedException {
-        Arguments.requireUtf8Locale();
+        ArgumentCheck.requireUtf8Locale();
         NodeSettings settings = options.settings();
         Termination.listen(terminated::countDown);
         for (NodeSettings next = settings; next != null; next = run(next)) {

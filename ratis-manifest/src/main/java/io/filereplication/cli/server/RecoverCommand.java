@@ -1,7 +1,7 @@
 package io.filereplication.cli.server;
 
 import io.filereplication.FilePath;
-import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
@@ -83,7 +83,7 @@ public final class RecoverCommand implements Callable<Integer> {
 
     @Override
     public Integer call() throws CommandFailure, IOException {
-        Arguments.requireUtf8Locale();
+        ArgumentCheck.requireUtf8Locale();
         Map<String, String> values = options.values();
         Path description = options.directory().resolve(DESCRIPTION);
         String id;

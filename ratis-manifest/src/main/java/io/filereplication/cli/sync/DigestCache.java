@@ -4,7 +4,7 @@ import static io.filereplication.disk.RecordCodec.crc;
 
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
-import io.filereplication.cli.change.Operation;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.session.Spool;
 import io.filereplication.cli.session.proto.Spooled.LearnedProto;
 import io.filereplication.cli.sync.SourceTree.LocalFile;
@@ -96,11 +96,11 @@ public final class DigestCache implements AutoCloseable {
         static final Spool.Codec<Learned, LearnedProto> CODEC = new Spool.Codec<>(
                 LearnedProto.parser(),
                 item -> LearnedProto.newBuilder()
-                        .setPath(Operation.bytes(item.path))
+                        .setPath(ChangeStep.bytes(item.path))
                         .setSha256(ByteString.copyFrom(item.sha256.toBytes()))
                         .build(),
                 message -> new Learned(
-                        Operation.path(message.getPath()),
+                        ChangeStep.path(message.getPath()),
                         Sha256.of(message.getSha256().toByteArray())),
                 item -> 120L + item.path.utf8Length());
     }

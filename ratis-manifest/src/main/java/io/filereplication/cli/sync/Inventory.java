@@ -1,7 +1,7 @@
 package io.filereplication.cli.sync;
 
 import io.filereplication.FilePath;
-import io.filereplication.cli.change.Operation;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.session.Registered;
 import io.filereplication.cli.session.RegisteredFiles;
@@ -31,7 +31,7 @@ final class Inventory implements AutoCloseable {
      */
     Inventory(ControlCommand command, String prefix, List<FilePath> paths, boolean checksBytes) throws CommandFailure {
         InventoryProto.Builder request = InventoryProto.newBuilder().setChecksBytes(checksBytes);
-        paths.forEach(path -> request.addPaths(Operation.bytes(path)));
+        paths.forEach(path -> request.addPaths(ChangeStep.bytes(path)));
         if (paths.isEmpty()) {
             request.setPrefix(prefix);
         }

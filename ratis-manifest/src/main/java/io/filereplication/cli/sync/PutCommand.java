@@ -1,8 +1,8 @@
 package io.filereplication.cli.sync;
 
 import io.filereplication.cli.change.AttributesOption;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.change.Commit;
-import io.filereplication.cli.change.Operation;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
 import io.filereplication.cli.sync.Comparison.Action;
@@ -96,7 +96,7 @@ public final class PutCommand extends ControlCommand {
         Map<String, String> all = attributes.all();
         for (String source : sources) {
             String path = isDirectory ? below + Path.of(source).getFileName() : target;
-            commit.add(Operation.put(source, path, all));
+            commit.add(ChangeStep.put(source, path, all));
         }
         return commit.run(this);
     }

@@ -2,10 +2,10 @@ package io.filereplication.cli.sync;
 
 import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.change.NameList;
-import io.filereplication.cli.change.Operation;
-import io.filereplication.cli.console.Arguments;
+import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
@@ -68,7 +68,7 @@ public final class SourceTree implements AutoCloseable {
 
         LocalFileProto message() {
             return LocalFileProto.newBuilder()
-                    .setPath(Operation.bytes(path))
+                    .setPath(ChangeStep.bytes(path))
                     .setRole(role.ordinal())
                     .setPosition(position)
                     .setType(stamp.type())
@@ -89,7 +89,7 @@ public final class SourceTree implements AutoCloseable {
                     file.getModifiedNanos(),
                     file.getChangedNanos());
             return new LocalFile(
-                    Operation.path(file.getPath()), stamp, Role.values()[file.getRole()], file.getPosition());
+                    ChangeStep.path(file.getPath()), stamp, Role.values()[file.getRole()], file.getPosition());
         }
 
         long heapBytes() {
@@ -281,7 +281,7 @@ public final class SourceTree implements AutoCloseable {
 
     private static String undecoded(String name) {
         return "The name of " + name
-                + (Arguments.isUtf8Locale() ? " is not valid UTF-8" : " needs 'export LC_ALL=C.UTF-8'");
+                + (ArgumentCheck.isUtf8Locale() ? " is not valid UTF-8" : " needs 'export LC_ALL=C.UTF-8'");
     }
 
     private void leaveOut(Path file, String name, Stamp stamp, String why) throws IOException {

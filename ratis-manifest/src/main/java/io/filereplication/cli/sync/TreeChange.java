@@ -4,9 +4,9 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
+import io.filereplication.cli.change.ChangeSplitter;
+import io.filereplication.cli.change.ChangeStep;
 import io.filereplication.cli.change.Commit;
-import io.filereplication.cli.change.Operation;
-import io.filereplication.cli.change.Parts;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.session.ControlCommand;
@@ -55,7 +55,7 @@ final class TreeChange implements AutoCloseable {
             step -> new Step<>(
                     Action.values()[step.getAction()],
                     step.getPosition(),
-                    Operation.path(step.getPath()),
+                    ChangeStep.path(step.getPath()),
                     step.hasSource() ? LocalFile.of(step.getSource()) : null,
                     step.hasEntry() ? ManifestCodec.entry(step.getEntry()) : null,
                     step.getSha256().isEmpty()
@@ -96,7 +96,7 @@ final class TreeChange implements AutoCloseable {
         StepProto.Builder message = StepProto.newBuilder()
                 .setAction(step.action().ordinal())
                 .setPosition(step.position())
-                .setPath(Operation.bytes(step.path()));
+                .setPath(ChangeStep.bytes(step.path()));
         if (step.source() != null) {
             message.setSource(step.source().message());
         }
@@ -177,7 +177,7 @@ final class TreeChange implements AutoCloseable {
         if (count(Action.NEW, Action.CHANGED, Action.AGAIN, Action.DELETED, Action.IN_THE_WAY) == 0) {
             return ExitCode.OK.number();
         }
-        try (Parts parts = tree.isList() ? Parts.inGivenOrder() : Parts.inSafeOrder()) {
+        try (ChangeSplitter parts = tree.isList() ? ChangeSplitter.inGivenOrder() : ChangeSplitter.inSafeOrder()) {
             try (progress) {
                 plan(parts, isConditional);
             }
@@ -198,7 +198,7 @@ final class TreeChange implements AutoCloseable {
 
     /** See {@link Commit#preview}. */
     int preview() throws CommandFailure, IOException {
-        try (Parts parts = Parts.inSafeOrder()) {
+        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder()) {
             try (progress) {
                 if (count(Action.CHANGED, Action.DELETED, Action.IN_THE_WAY) > 0) {
                     plan(parts, true);
@@ -267,25 +267,25 @@ final class TreeChange implements AutoCloseable {
                 && a.entry().attributes().equals(b.entry().attributes());
     }
 
-    private void plan(Parts parts, boolean isConditional) throws CommandFailure, IOException {
+    private void plan(ChangeSplitter parts, boolean isConditional) throws CommandFailure, IOException {
         FormerPaths former = new FormerPaths();
         steps().forEach(step -> former.add(step.entry()));
         steps().forEach(step -> {
             if (step.action().puts() || step.action().deletes()) {
-                Operation operation = step.action().puts() ? put(step, former) : delete(step);
+                ChangeStep operation = step.action().puts() ? put(step, former) : delete(step);
                 parts.add(isConditional ? operation.expecting(step.path(), step.entry()) : operation);
             }
         });
     }
 
-    private Operation put(Step<LocalFile> step, FormerPaths former) throws CommandFailure, IOException {
+    private ChangeStep put(Step<LocalFile> step, FormerPaths former) throws CommandFailure, IOException {
         LocalFile file = Objects.requireNonNull(step.source());
         long sizeBytes = file.stamp().sizeBytes();
         Sha256 sha256 = step.sha256() == null && former.sizes.contains(sizeBytes) ? source.hash(file) : step.sha256();
         FileEntry entry = step.entry();
         FileEntry equal = sha256 != null && entry != null && entry.hasContent(sha256, sizeBytes) ? entry : null;
-        Operation put = Operation.put(
-                tree.followsLinks() ? Operation.Kind.PUT : Operation.Kind.PUT_FOUND,
+        ChangeStep put = ChangeStep.put(
+                tree.followsLinks() ? ChangeStep.Kind.PUT : ChangeStep.Kind.PUT_FOUND,
                 tree.file(step.path()).toString(),
                 sizeBytes,
                 step.path(),
@@ -308,7 +308,7 @@ final class TreeChange implements AutoCloseable {
 
     /** Deletes the folders of S3 that the source does not have, and that have no files any more. Returns the exit code. */
     int deleteFolders() throws CommandFailure, IOException {
-        try (Parts parts = Parts.inGivenOrder()) {
+        try (ChangeSplitter parts = ChangeSplitter.inGivenOrder()) {
             try (RegisteredFiles files = command.registeredFiles()) {
                 for (FileEntry marker : files.folders(tree.prefix)) {
                     String folder = S3Files.folder(marker.path());
@@ -316,7 +316,7 @@ final class TreeChange implements AutoCloseable {
                     // A view or a backup of all files has the marker itself.
                     boolean isInSource = tree.prefix.isEmpty() && Files.exists(tree.file(marker.path()));
                     if (!folder.equals(tree.prefix) && !isInSource && isGone(path) && !files.hasFilesBelow(path)) {
-                        parts.add(Operation.delete(marker.path()));
+                        parts.add(ChangeStep.delete(marker.path()));
                     }
                 }
             }
@@ -331,13 +331,13 @@ final class TreeChange implements AutoCloseable {
         return !Files.isDirectory(tree.file(directory)) && !tree.isExcluded(FilePath.of(directory + "/_"));
     }
 
-    private Operation delete(Step<LocalFile> step) throws CommandFailure {
+    private ChangeStep delete(Step<LocalFile> step) throws CommandFailure {
         Path file = tree.file(step.path());
         if (Files.isRegularFile(file, LinkOption.NOFOLLOW_LINKS) && hasExactName(file)) {
             // A walk can miss a file that is renamed meanwhile.
             throw Commit.changed(file.toString(), "it is new");
         }
-        Operation delete = Operation.delete(step.path());
+        ChangeStep delete = ChangeStep.delete(step.path());
         return step.action() == Action.IN_THE_WAY ? delete.inTheWay() : delete;
     }
 

@@ -39,7 +39,7 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
         Duration wait = Duration.ofMillis(request.getWaitMillis());
         Deadline deadline = conversation.deadline(wait);
         if (!request.getLocal()) {
-            new Waiting(group, conversation).awaitCurrent();
+            new ClusterWait(group, conversation).awaitCurrent();
             requireOwnHistory();
         }
         try (PendingView pending = group.localFiles().beginView(request.getPrefix())) {

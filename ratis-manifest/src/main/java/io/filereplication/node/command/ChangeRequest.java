@@ -80,7 +80,7 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
             throws IOException, StorageException, InterruptedException, CommandFailure, ExecutionException {
         List<FilePath> toDelete = paths(request.getDeletesList());
         List<FilePath> toRestore = paths(request.getRestoresList());
-        Waiting waiting = new Waiting(group, conversation);
+        ClusterWait waiting = new ClusterWait(group, conversation);
         if (needsCurrentManifest(request, toDelete)) {
             Void unused = waiting.await(group.files().awaitCurrent());
         }
@@ -127,7 +127,7 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
     }
 
     /** Commits nothing if no operation remains. */
-    private Committed commit(ChangeProto request, Deletes deletes, Restores restores, Waiting waiting)
+    private Committed commit(ChangeProto request, Deletes deletes, Restores restores, ClusterWait waiting)
             throws IOException, StorageException, InterruptedException, CommandFailure, ExecutionException {
         int operations = request.getPutsCount()
                 + request.getCopiedCount()

@@ -37,7 +37,7 @@ record CompareRequest(ReplicatedGroup group, Path storageRoot, Conversation conv
     private static final int PROGRESS_BYTES = 16 << 20;
 
     DoneProto inventory(InventoryProto request) throws CommandFailure, IOException, InterruptedException {
-        new Waiting(group, conversation).awaitCurrent();
+        new ClusterWait(group, conversation).awaitCurrent();
         Manifest manifest = group.manifest();
         List<FileEntry> entries = request.hasPrefix()
                 ? manifest.list(request.getPrefix()).entries()

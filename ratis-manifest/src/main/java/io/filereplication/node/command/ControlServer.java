@@ -89,8 +89,8 @@ public final class ControlServer implements AutoCloseable {
     public static ControlServer listen(Path path, ReplicatedGroup group, String groupName, Path storageRoot)
             throws CommandFailure, IOException {
         Scheduler scheduler = new ThreadScheduler(group + "-control", CONNECTIONS + 1);
-        Conversation.Handler handler =
-                (request, conversation) -> new Requests(group, groupName, storageRoot, conversation).execute(request);
+        Conversation.Handler handler = (request, conversation) ->
+                new RequestDispatcher(group, groupName, storageRoot, conversation).execute(request);
         return listen(
                 path,
                 group + ": control socket " + path,

@@ -106,14 +106,15 @@ final class Conversation {
                         ExitCode.FAILED, "The request is invalid: use the command line of the node's release", ""));
                 return;
             } catch (CommandFailure e) {
-                reply(ControlSocket.failure(e.code(), String.valueOf(e.getMessage()), Failures.trace(e)));
+                reply(ControlSocket.failure(e.code(), String.valueOf(e.getMessage()), FailureTranslator.trace(e)));
                 return;
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return;
             } catch (RuntimeException e) {
                 LOG.warn("{}: a command failed", node, e);
-                reply(ControlSocket.failure(ExitCode.FAILED, "The node failed: " + Reasons.of(e), Failures.trace(e)));
+                reply(ControlSocket.failure(
+                        ExitCode.FAILED, "The node failed: " + Reasons.of(e), FailureTranslator.trace(e)));
                 return;
             }
         }

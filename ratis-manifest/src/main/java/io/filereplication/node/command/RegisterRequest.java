@@ -28,7 +28,7 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
     DoneProto execute(RegisterProto request)
             throws IOException, InterruptedException, ExecutionException, StorageException, CommandFailure {
         Attributes attributes = Attributes.of(request.getAttributesMap());
-        Waiting waiting = new Waiting(group, conversation);
+        ClusterWait waiting = new ClusterWait(group, conversation);
         waiting.awaitCurrent();
         long before = group.manifest().count();
         TreeResult result = waiting.await(group.files().registerTreeAsync(request.getPrefix(), attributes), () -> {
@@ -47,7 +47,7 @@ record RegisterRequest(ReplicatedGroup group, Conversation conversation) {
         for (Map.Entry<FilePath, Throwable> failure : new TreeMap<>(result.failures()).entrySet()) {
             conversation.finding(
                     failure.getKey(),
-                    String.valueOf(Failures.of(failure.getValue()).getMessage()));
+                    String.valueOf(FailureTranslator.of(failure.getValue()).getMessage()));
         }
         for (Unregistrable other : others) {
             if (other.isFile()) {

@@ -3,7 +3,7 @@ package io.filereplication.node.command;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.Verified;
-import io.filereplication.client.Removals;
+import io.filereplication.client.PendingRemovals;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.proto.ControlProtocol.DoneProto;
@@ -21,7 +21,7 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
 
     /** Hashes this node's copy of each file, and names those that are not intact. */
     DoneProto lacking(PathsProto request) throws CommandFailure, IOException, InterruptedException {
-        new Waiting(group, conversation).awaitCurrent();
+        new ClusterWait(group, conversation).awaitCurrent();
         int done = 0;
         for (ByteString path : request.getPathsList()) {
             conversation.progress("verifying", done++, request.getPathsCount(), false);
@@ -43,7 +43,7 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
     DoneProto versions(VersionsProto request) throws CommandFailure, IOException, InterruptedException {
         String prefix = request.getPrefix();
         if (request.getRestoredCount() > 0) {
-            new Waiting(group, conversation).awaitCurrent();
+            new ClusterWait(group, conversation).awaitCurrent();
             awaitRemovals(request.getRestoredList());
             prefix = commonPrefix(request.getRestoredList());
         }
@@ -53,7 +53,7 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
 
     /** A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced it. */
     private void awaitRemovals(List<String> restored) throws IOException, InterruptedException {
-        Removals removals = group.localFiles().removals(restored);
+        PendingRemovals removals = group.localFiles().removals(restored);
         while (!removals.isOver()) {
             conversation.progress("waiting for deletes", 0, 0, false);
             conversation.pause();

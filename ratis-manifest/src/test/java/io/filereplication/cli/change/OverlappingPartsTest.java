@@ -54,10 +54,10 @@ class OverlappingPartsTest {
                 new ControlCommand(new Streams(InputStream.nullInputStream(), nowhere, nowhere, false)) {
                     @Override
                     public Integer call() throws Exception {
-                        try (Parts parts = Parts.inGivenOrder()) {
+                        try (ChangeSplitter parts = ChangeSplitter.inGivenOrder()) {
                             for (int i = 0; i < 11 * PART_FILES; i++) {
                                 FilePath path = FilePath.of("f" + i);
-                                parts.add(Operation.put(Operation.Kind.PUT_FOUND, source, 1, path, Map.of())
+                                parts.add(ChangeStep.put(ChangeStep.Kind.PUT_FOUND, source, 1, path, Map.of())
                                         .expecting(path, null));
                             }
                             return new Commit().runAll(parts, this);

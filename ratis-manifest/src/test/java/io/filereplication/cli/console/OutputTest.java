@@ -52,17 +52,17 @@ class OutputTest {
         assertThat(Amounts.millis(59_999)).isEqualTo("59s");
         assertThat(Amounts.millis(3_599_000)).isEqualTo("59m 59s");
         assertThat(Amounts.millis(7_260_000)).isEqualTo("2h 1m");
-        assertThat(Arguments.duration("0")).isZero();
-        assertThat(Arguments.duration("90")).isEqualTo(Duration.ofSeconds(90));
-        assertThat(Arguments.duration("500ms")).isEqualTo(Duration.ofMillis(500));
-        assertThat(Arguments.duration("5m")).isEqualTo(Duration.ofMinutes(5));
-        assertThat(Arguments.bytes("20MB")).isEqualTo(20L << 20);
+        assertThat(ArgumentCheck.duration("0")).isZero();
+        assertThat(ArgumentCheck.duration("90")).isEqualTo(Duration.ofSeconds(90));
+        assertThat(ArgumentCheck.duration("500ms")).isEqualTo(Duration.ofMillis(500));
+        assertThat(ArgumentCheck.duration("5m")).isEqualTo(Duration.ofMinutes(5));
+        assertThat(ArgumentCheck.bytes("20MB")).isEqualTo(20L << 20);
         for (long bytes : new long[] {0, 512, 3L << 29}) {
-            assertThat(Arguments.bytes(Amounts.size(bytes))).isEqualTo(bytes);
+            assertThat(ArgumentCheck.bytes(Amounts.size(bytes))).isEqualTo(bytes);
         }
-        assertThatThrownBy(() -> Arguments.duration("soon")).isInstanceOf(TypeConversionException.class);
-        assertThatThrownBy(() -> Arguments.duration("-1s")).isInstanceOf(TypeConversionException.class);
-        assertThatThrownBy(() -> Arguments.bytes("much")).isInstanceOf(TypeConversionException.class);
+        assertThatThrownBy(() -> ArgumentCheck.duration("soon")).isInstanceOf(TypeConversionException.class);
+        assertThatThrownBy(() -> ArgumentCheck.duration("-1s")).isInstanceOf(TypeConversionException.class);
+        assertThatThrownBy(() -> ArgumentCheck.bytes("much")).isInstanceOf(TypeConversionException.class);
     }
 
     @Test

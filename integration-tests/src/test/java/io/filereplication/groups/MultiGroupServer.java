@@ -1,0 +1,157 @@
+package io.filereplication.groups;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.FileReplication;
+import io.filereplication.cluster.FreePorts;
+import io.filereplication.cluster.TestCluster;
+import io.filereplication.plugin.FileReplicationConfigKeys;
+import io.filereplication.plugin.FileReplicationServer;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.client.RaftClientConfigKeys;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.storage.RaftStorage.StartupOption;
+import org.apache.ratis.util.TimeDuration;
+
+/** One server of the program. It uses only our builder, {@code asRaftServer()} and {@code files(id)}. */
+final class MultiGroupServer {
+    private static final String LOOPBACK = "127.0.0.1";
+
+    final RaftPeer peer;
+    final Path raftDirectory;
+    final Path dataDirectory;
+    private final int raftPort = FreePorts.next();
+    private final int dataPort = FreePorts.next();
+    private final Habits habits;
+    private volatile FileReplicationServer withFiles;
+    private RaftServer raft;
+
+    /**
+     * @param hasFiles false for Ratis's own builder, without any call of ours
+     * @param followsChecklist true if the program applies the settings of our checklist for production
+     * @param removesRemotely true if the program removes its groups through a {@link RaftClient}
+     * @param transfersSnapshots true if the program switches Ratis's transfer off, so that we ship the manifests
+     */
+    record Habits(boolean hasFiles, boolean followsChecklist, boolean removesRemotely, boolean transfersSnapshots) {}
+
+    MultiGroupServer(int number, Path parent, Habits habits) {
+        this.habits = habits;
+        peer = RaftPeer.newBuilder()
+                .setId("s" + number)
+                .setAddress(LOOPBACK + ":" + raftPort)
+                .build();
+        raftDirectory = parent.resolve(peer.getId() + "/raft");
+        dataDirectory = parent.resolve(peer.getId() + "/data");
+    }
+
+    void start() throws IOException {
+        if (habits.hasFiles()) {
+            withFiles = FileReplicationServer.newBuilder()
+                    .setServerId(peer.getId())
+                    .setProperties(properties())
+                    .setStateMachineRegistry(id -> new Register())
+                    .setFiles(dataDirectory, dataPort)
+                    .configurePlugin(plugin -> plugin.setSecrets(TestCluster.secrets()))
+                    .build();
+            raft = withFiles.asRaftServer();
+        } else {
+            raft = RaftServer.newBuilder()
+                    .setServerId(peer.getId())
+                    .setProperties(properties())
+                    .setStateMachineRegistry(id -> new Register())
+                    .setOption(StartupOption.RECOVER)
+                    .build();
+        }
+        raft.start();
+    }
+
+    private RaftProperties properties() {
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.setStorageDir(properties, List.of(raftDirectory.toFile()));
+        GrpcConfigKeys.Server.setHost(properties, LOOPBACK);
+        GrpcConfigKeys.Server.setPort(properties, raftPort);
+        RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, !habits.transfersSnapshots());
+        if (habits.hasFiles() && habits.followsChecklist()) {
+            // Ratis's default. A batch of log messages keeps its group in the heap, which would delay each seed.
+            properties.set(GrpcConfigKeys.Server.LOG_MESSAGE_BATCH_DURATION_KEY, "5s");
+            FileReplicationConfigKeys.applyRecommendedExceptSnapshots(properties);
+            properties.set(RaftServerConfigKeys.Rpc.SLOWNESS_TIMEOUT_KEY, "100ms");
+        } else {
+            // The timeouts of IoTDB.
+            properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MIN_KEY, "2s");
+            properties.set(RaftServerConfigKeys.Rpc.TIMEOUT_MAX_KEY, "4s");
+            properties.set(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MIN_KEY, "50ms");
+            properties.set(RaftServerConfigKeys.Rpc.FIRST_ELECTION_TIMEOUT_MAX_KEY, "150ms");
+        }
+        return properties;
+    }
+
+    void stop() throws IOException {
+        if (raft != null) {
+            raft.close();
+        }
+    }
+
+    RaftServer raft() {
+        return raft;
+    }
+
+    FileReplication files(RaftGroupId id) {
+        return withFiles.files(id);
+    }
+
+    /** Only the checks use this object. */
+    FileReplicationServer withFiles() {
+        return withFiles;
+    }
+
+    Path directoryOf(RaftGroupId id) {
+        return raftDirectory.resolve(id.getUuid().toString());
+    }
+
+    void add(RaftGroup group) throws IOException {
+        boolean formats = Files.notExists(directoryOf(group.getGroupId()));
+        assertSuccess(raft.groupManagement(
+                GroupManagementRequest.newAdd(ClientId.randomId(), peer.getId(), 1, group, formats)));
+    }
+
+    void remove(RaftGroupId id, boolean keepsDirectory) throws IOException {
+        if (!habits.removesRemotely()) {
+            assertSuccess(raft.groupManagement(GroupManagementRequest.newRemove(
+                    ClientId.randomId(), peer.getId(), 1, id, !keepsDirectory, false)));
+            return;
+        }
+        RaftProperties properties = new RaftProperties();
+        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, TimeDuration.ONE_MINUTE);
+        try (RaftClient client = RaftClient.newBuilder()
+                .setRaftGroup(RaftGroup.valueOf(id, peer))
+                .setProperties(properties)
+                .setRetryPolicy(RetryPolicies.noRetry())
+                .build()) {
+            assertSuccess(client.getGroupManagementApi(peer.getId()).remove(id, !keepsDirectory, false));
+        }
+    }
+
+    private static void assertSuccess(RaftClientReply reply) {
+        assertThat(reply.isSuccess()).as("Rule 1: %s", reply).isTrue();
+    }
+
+    @Override
+    public String toString() {
+        return peer.getId().toString();
+    }
+}
