@@ -16,7 +16,10 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
 
-/** Attacks on a fetch of a file with three chunks. Honest fetches succeed before and after each attack, and nothing is left. */
+/**
+ * Base class for attacks on the fetch of a file with three chunks. An undisturbed fetch must succeed before and after
+ * each attack, and the attack must leak no resources.
+ */
 abstract class AttackFixture extends FetchFixture {
     byte[] content = SampleFiles.content(1, 3 * MIB);
     FileEntry entry = SampleFiles.entry("unset", 1, PEER, content);
@@ -36,7 +39,7 @@ abstract class AttackFixture extends FetchFixture {
         assertThat(now).usingRecursiveComparison().ignoringFields("threads").isEqualTo(before);
     }
 
-    /** Checks the same after the end of the session that the attack made useless. */
+    /** Lets the sessions expire, and then checks that a fetch succeeds and that the state equals {@code before}. */
     void assertAllIsAsInWhenSessionsHaveEnded(State before) throws InterruptedException {
         scheduler.advance(Duration.ofHours(2));
         assertHonestFetchSucceedsAndAllIsAsIn(before);

@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The fetcher stores correct bytes and handles wrong ones. */
+/** Tests that the fetcher stores correct bytes and rejects corrupt ones. */
 class AuthenticatedFetcherTest extends FetchFixture {
     @ParameterizedTest
     @ValueSource(ints = {1, 4_096, MIB - 1, MIB, MIB + 1, 8 * MIB, 8 * MIB + 1, 20 * MIB + 5})
@@ -50,7 +50,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
 
     /** Damaged bytes in the partial file are found before the fetch, and do not count against the peer. */
     @Test
-    void findsABadPrefixOfItsOwnBeforeAByteIsSent() throws InterruptedException {
+    void aCorruptPartialFileIsDetectedBeforeTheTransferAndDoesNotCountAgainstThePeer() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         byte[] zeroTail = content.clone();
@@ -64,7 +64,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
     }
 
     @Test
-    void refusesAPartialFileThatEndsWithinAChunk() throws InterruptedException {
+    void rejectsAPartialFileThatEndsWithinAChunk() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
 
@@ -92,7 +92,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
     }
 
     @Test
-    void eachFileOfABatchFailsOnItsOwn() throws InterruptedException {
+    void aFailedFileDoesNotFailTheOtherFilesOfItsBatch() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 5_000);
         FileEntry good = peer.hold("good", 1, content);
         FileEntry absent = peer.hold("absent", 2, content);
@@ -145,7 +145,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
 
     /** After bits were flipped in transit, the peer verifies its copy and serves the file again. */
     @Test
-    void aByteFlippedOnTheWayMakesThePeerVerifyItsCopyAndNoMore() throws InterruptedException {
+    void afterCorruptionInTransitThePeerVerifiesItsCopyAndServesItAgain() throws InterruptedException {
         byte[] content = SampleFiles.content(1, MIB);
         FileEntry entry = peer.hold("f", 5, content);
         network.onAnswer(packets -> packets.stream()
@@ -169,7 +169,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
     }
 
     @Test
-    void aPeerThatHearsManyReportsVerifiesOnce() throws InterruptedException {
+    void repeatedMismatchReportsMakeThePeerVerifyItsFileOnlyOnce() throws InterruptedException {
         FileEntry entry = peer.hold("f", 5, SampleFiles.content(1, 10));
         fetcher.reportMismatch(PEER, entry);
         peer.files.verified(entry);

@@ -27,7 +27,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Tag("slow")
 class FetchAdversaryTest extends AttackFixture {
     /** Checks that the fetch fails with {@code reason}. The attack is counted as {@code kind}, or not at all if {@code kind} is null. */
-    private void assertEnds(
+    private void assertAttackFailsFetch(
             UnaryOperator<List<Sent>> attack, FetchException.Kind reason, int received, @Nullable ProofFailure kind)
             throws InterruptedException {
         State state = state();
@@ -54,21 +54,23 @@ class FetchAdversaryTest extends AttackFixture {
         "tag, 84",
         "end of the tag, 115"
     })
-    void aFlippedHeaderEndsTheExchangeAndBlamesNoFile(String field, int at) throws InterruptedException {
-        assertEnds(flip(1, at), FetchException.Kind.AUTHENTICATION, MIB, ProofFailure.ANSWER_TAG);
+    void aTamperedChunkHeaderFailsAuthenticationWithoutMarkingThePeersCopyCorrupt(String field, int at)
+            throws InterruptedException {
+        assertAttackFailsFetch(flip(1, at), FetchException.Kind.AUTHENTICATION, MIB, ProofFailure.ANSWER_TAG);
         assertThat(health.hasBadCopy(PEER, entry.path())).isFalse();
     }
 
     @ParameterizedTest(name = "{0}")
     @CsvSource({"session, 8", "counter, 24", "offset, 40", "length, 48", "prefix digest, 56", "tag, 88"})
-    void aFlippedAcknowledgementEndsTheExchange(String field, int at) throws InterruptedException {
-        assertEnds(flip(0, at), FetchException.Kind.AUTHENTICATION, 0, ProofFailure.ANSWER_TAG);
+    void aTamperedAcknowledgementFailsAuthentication(String field, int at) throws InterruptedException {
+        assertAttackFailsFetch(flip(0, at), FetchException.Kind.AUTHENTICATION, 0, ProofFailure.ANSWER_TAG);
     }
 
     /** After the third chunk, the digest proves the whole file, so the fetch succeeds without the trailer. */
     @ParameterizedTest(name = "{0}")
     @CsvSource({"kind, -75", "sequence number, -41", "bytes, -40", "tag, -1"})
-    void aFlippedTrailerDoesNotUndoAVerifiedFile(String field, int fromEnd) throws InterruptedException {
+    void aFetchSucceedsIfOnlyTheTrailerAfterTheLastChunkIsTamperedWith(String field, int fromEnd)
+            throws InterruptedException {
         State state = state();
         network.onAnswer(packets ->
                 packets.size() < 2 ? packets : flip(packets.size() - 1, fromEnd).apply(packets));
@@ -82,10 +84,10 @@ class FetchAdversaryTest extends AttackFixture {
     /** The file needs two requests. A changed trailer of the first answer ends the fetch. */
     @ParameterizedTest(name = "{0}")
     @CsvSource({"kind, -75", "sequence number, -41", "bytes, -40", "tag, -1"})
-    void aFlippedTrailerBetweenTwoRangesEndsTheExchange(String field, int fromEnd) throws InterruptedException {
+    void aTamperedTrailerBetweenTwoRangesFailsTheFetch(String field, int fromEnd) throws InterruptedException {
         content = SampleFiles.content(2, 5 * MIB);
         anHonestFetchSucceeds();
-        assertEnds(
+        assertAttackFailsFetch(
                 packets -> packets.size() < 5
                         ? packets
                         : flip(packets.size() - 1, fromEnd).apply(packets),
@@ -97,8 +99,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void aChunkThatSaysItIsLongerThanWhatWasSentIsRefused() throws InterruptedException {
-        assertEnds(
+    void aChunkWithAnInflatedLengthFieldIsRejected() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     ByteBuffer header = ByteBuffer.wrap(packets.get(1).bytes());
                     header.putInt(48, header.getInt(48) + 1);
@@ -110,8 +112,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void aForgedWaitIsRefused() throws InterruptedException {
-        assertEnds(
+    void aForgedWaitMessageIsRejected() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     byte[] wait = Arrays.copyOf(packets.get(1).bytes(), 72);
                     wait[5] = 7;
@@ -124,8 +126,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void aForgedRefusalOfTheRestIsRefused() throws InterruptedException {
-        assertEnds(
+    void aForgedRejectionInTheMiddleOfAResponseFailsAuthentication() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     byte[] refusal = Arrays.copyOf(packets.get(1).bytes(), 74);
                     refusal[5] = 5;
@@ -138,8 +140,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void theUniformRefusalInTheMiddleOfAnAnswerIsRefused() throws InterruptedException {
-        assertEnds(
+    void anUnauthenticatedRejectionInTheMiddleOfAResponseCountsAsMalformed() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     packets.add(1, new Sent(new byte[] {0x46, 0x52, 0x45, 0x50, 1, 9, 0, 0}, 0));
                     return packets;
@@ -150,8 +152,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void noiseInTheMiddleOfAnAnswerIsRefused() throws InterruptedException {
-        assertEnds(
+    void randomBytesInTheMiddleOfAResponseAreRejected() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     packets.add(1, new Sent(SampleFiles.content(7, 5_000), 0));
                     return packets;
@@ -163,20 +165,20 @@ class FetchAdversaryTest extends AttackFixture {
 
     /** The chunk was sent to another node, by the same server and for the same file. */
     @Test
-    void aChunkOfAnotherSessionIsRefused() throws InterruptedException {
-        List<Sent> heard = new ArrayList<>();
+    void aChunkReplayedFromAnotherSessionIsRejected() throws InterruptedException {
+        List<Sent> recorded = new ArrayList<>();
         network.onAnswer(packets -> {
-            heard.addAll(packets.size() < 2 ? List.of() : packets);
+            recorded.addAll(packets.size() < 2 ? List.of() : packets);
             return packets;
         });
         NodeId third = NodeId.of("n3");
         peer.members.add(third);
-        AuthenticatedFetcher theirs = fetcher(ServingNode.credentials(third));
-        assertThat(theirs.fetch(PEER, List.of(item(entry, content, 0))))
+        AuthenticatedFetcher otherFetcher = fetcher(ServingNode.credentials(third));
+        assertThat(otherFetcher.fetch(PEER, List.of(item(entry, content, 0))))
                 .containsExactly(new FetchOutcome.Received(3 * MIB));
-        assertEnds(
+        assertAttackFailsFetch(
                 packets -> {
-                    packets.set(1, heard.get(1));
+                    packets.set(1, recorded.get(1));
                     return packets;
                 },
                 FetchException.Kind.AUTHENTICATION,
@@ -188,9 +190,9 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void flippedDataIsAChecksumMismatch() throws InterruptedException {
-        assertEnds(flip(1, 116), FetchException.Kind.CHECKSUM_MISMATCH, MIB, null);
-        assertEnds(flip(1, -1), FetchException.Kind.CHECKSUM_MISMATCH, MIB, null);
+    void aFlippedBitInTheFileDataIsAChecksumMismatch() throws InterruptedException {
+        assertAttackFailsFetch(flip(1, 116), FetchException.Kind.CHECKSUM_MISMATCH, MIB, null);
+        assertAttackFailsFetch(flip(1, -1), FetchException.Kind.CHECKSUM_MISMATCH, MIB, null);
     }
 
     /**
@@ -198,7 +200,7 @@ class FetchAdversaryTest extends AttackFixture {
      * trailer is still counted.
      */
     @Test
-    void everyFlippedBitOfASmallFilesAnswerIsRefused() throws InterruptedException {
+    void everyFlippedBitInTheResponseForASmallFileIsDetected() throws InterruptedException {
         content = SampleFiles.content(3, 100);
         anHonestFetchSucceeds();
         State state = state();
@@ -259,8 +261,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void aDroppedChunkIsNoticedAtTheNext() throws InterruptedException {
-        assertEnds(
+    void aDroppedChunkIsDetectedWhenTheNextChunkArrives() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     packets.remove(1);
                     return packets;
@@ -271,8 +273,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void aRepeatedChunkIsRefused() throws InterruptedException {
-        assertEnds(
+    void aRepeatedChunkIsRejected() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     packets.add(1, packets.get(1));
                     return packets;
@@ -283,8 +285,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void reorderedChunksAreRefused() throws InterruptedException {
-        assertEnds(
+    void reorderedChunksAreRejected() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     packets.add(1, packets.remove(2));
                     return packets;
@@ -295,8 +297,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void aTruncatedChunkIsRefused() throws InterruptedException {
-        assertEnds(
+    void aTruncatedChunkIsRejected() throws InterruptedException {
+        assertAttackFailsFetch(
                 packets -> {
                     Sent whole = packets.get(1);
                     packets.set(1, new Sent(Arrays.copyOf(whole.bytes(), whole.bytes().length - 1), 0));
@@ -308,12 +310,12 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void anAnswerThatIsCutOffIsIncomplete() throws InterruptedException {
-        assertEnds(packets -> packets.subList(0, 2), FetchException.Kind.UNREACHABLE, 2 * MIB, null);
+    void aTruncatedResponseFailsTheFetchAndKeepsTheVerifiedChunks() throws InterruptedException {
+        assertAttackFailsFetch(packets -> packets.subList(0, 2), FetchException.Kind.UNREACHABLE, 2 * MIB, null);
     }
 
     @Test
-    void anAnswerThatIsCutOffBeforeItBeginsCostsNoSession() throws InterruptedException {
+    void anEmptyResponseFailsTheFetchButKeepsTheSession() throws InterruptedException {
         State state = state();
         network.onAnswer(packets -> packets.size() < 2 ? packets : List.of());
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.UNREACHABLE, 0);
@@ -322,16 +324,16 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     @Test
-    void aChunkOfAnotherAnswerIsRefused() throws InterruptedException {
-        List<Sent> heard = new ArrayList<>();
+    void aChunkReplayedFromAnEarlierResponseIsRejected() throws InterruptedException {
+        List<Sent> recorded = new ArrayList<>();
         network.onAnswer(packets -> {
-            heard.addAll(packets);
+            recorded.addAll(packets);
             return packets;
         });
         fetch(item(entry, content, 0));
-        assertEnds(
+        assertAttackFailsFetch(
                 packets -> {
-                    packets.set(1, heard.get(1));
+                    packets.set(1, recorded.get(1));
                     return packets;
                 },
                 FetchException.Kind.AUTHENTICATION,
@@ -341,7 +343,7 @@ class FetchAdversaryTest extends AttackFixture {
 
     /** A forged refusal costs only a new handshake. Two of them in a row end the fetch. */
     @Test
-    void aForgedRefusalMakesTheClientSayHelloAgain() throws InterruptedException {
+    void aForgedRejectionMakesTheClientRepeatTheHandshake() throws InterruptedException {
         State state = state();
         long hellos = peer.server().stats().hellos();
         int[] answers = {0};

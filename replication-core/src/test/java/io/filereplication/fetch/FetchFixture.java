@@ -56,9 +56,12 @@ abstract class FetchFixture {
         assertThat(scheduler.pending()).as("tasks that were not cancelled").isZero();
     }
 
-    static FetchItem item(FileEntry entry, byte[] content, int here) {
+    static FetchItem item(FileEntry entry, byte[] content, int presentBytes) {
         return new FetchItem(
-                entry, new MemoryPartialFile(entry, content, here), SampleFiles.hasher(content, here), () -> false);
+                entry,
+                new MemoryPartialFile(entry, content, presentBytes),
+                SampleFiles.hasher(content, presentBytes),
+                () -> false);
     }
 
     FetchOutcome fetch(FetchItem item) throws InterruptedException {

@@ -53,7 +53,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void aPeerThatRestartsBetweenTwoRangesCostsNothing() throws InterruptedException {
+    void aFetchResumesWithoutLosingBytesAfterThePeerRestarts() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 30 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         AtomicInteger chunks = new AtomicInteger();
@@ -75,7 +75,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void saysHelloAtMostOnceASecond() throws InterruptedException {
+    void aFailingHandshakeIsRetriedAtMostOnceASecond() throws InterruptedException {
         network.onRequest(bytes -> {
             bytes[bytes.length - 1] ^= 1;
             return bytes;
@@ -107,7 +107,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
 
     /** Only a current member gets bytes. A node that is about to join gets <em>busy</em> and keeps its session. */
     @Test
-    void aNodeThatIsNoMemberGetsNothing() throws InterruptedException {
+    void aNonMemberGetsABusyReplyAndNoBytes() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 100);
         FileEntry entry = peer.hold("f", 5, content);
         peer.members.remove(ME);
@@ -120,7 +120,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
 
     /** The peer sends a wait message every second, so that a slow disk does not look like a broken connection. */
     @Test
-    void waitsForASlowDisk() throws InterruptedException {
+    void aFetchDoesNotTimeOutWhileThePeerReadsFromASlowDisk() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         peer.files.onRead((path, position) -> scheduler.advance(Duration.ofSeconds(20)));
@@ -130,7 +130,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void givesUpAPeerThatIsAliveButSendsNothingForAMinute() throws InterruptedException {
+    void aFetchFailsIfALivePeerSendsNoDataForAMinute() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         peer.files.onRead((path, position) -> scheduler.advance(Duration.ofSeconds(position == MIB ? 70 : 0)));
@@ -148,10 +148,10 @@ class FetchSessionsAndTimeTest extends FetchFixture {
                         packets.get(0),
                         new MemoryTransport.Sent(
                                 packets.get(1).bytes(), Duration.ofMinutes(5).toNanos())));
-        long begun = scheduler.nanoTime();
+        long startNanos = scheduler.nanoTime();
 
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.UNREACHABLE, MIB);
-        assertThat(scheduler.nanoTime() - begun)
+        assertThat(scheduler.nanoTime() - startNanos)
                 .isLessThanOrEqualTo(Duration.ofMillis(3_100).toNanos());
         assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.UNREACHABLE);
     }
@@ -199,20 +199,20 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void aCancelledFetchEndsAtOnceHoweverSilentThePeer() throws InterruptedException {
+    void aCancelledFetchEndsAtOnceEvenIfThePeerIsSilent() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 10);
         FileEntry entry = peer.hold("f", 5, content);
         network.onAnswer(packets -> List.of(new MemoryTransport.Sent(
                 packets.get(0).bytes(), Duration.ofSeconds(14).toNanos())));
-        long begun = scheduler.nanoTime();
+        long startNanos = scheduler.nanoTime();
         FetchItem item = new FetchItem(
                 entry,
                 new MemoryPartialFile(entry, content, 0),
                 new PrefixHasher(),
-                () -> scheduler.nanoTime() - begun >= Duration.ofSeconds(5).toNanos());
+                () -> scheduler.nanoTime() - startNanos >= Duration.ofSeconds(5).toNanos());
 
         assertFailed(fetch(item), FetchException.Kind.CANCELLED, 0);
-        assertThat(scheduler.nanoTime() - begun)
+        assertThat(scheduler.nanoTime() - startNanos)
                 .isLessThanOrEqualTo(Duration.ofMillis(5_100).toNanos());
     }
 
@@ -237,7 +237,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void asksForTheSecondRangeOnlyWhenTheFirstIsAnsweredAndForNoThird() throws InterruptedException {
+    void atMostTwoRangeRequestsAreInFlight() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 40 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         MemoryPartialFile destination = new MemoryPartialFile(entry, content, 0);
@@ -252,28 +252,28 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void keepsToItsBandwidthLimit() throws InterruptedException {
+    void aFetchObeysTheIncomingBandwidthLimit() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 10 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         incoming.limitEachPeer(OptionalLong.of(MIB));
-        long begun = scheduler.nanoTime();
+        long startNanos = scheduler.nanoTime();
 
         assertThat(fetch(item(entry, content, 0))).isEqualTo(new FetchOutcome.Received(10 * MIB));
-        assertThat(Duration.ofNanos(scheduler.nanoTime() - begun))
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - startNanos))
                 .isBetween(Duration.ofSeconds(8), Duration.ofSeconds(11));
     }
 
     @Test
-    void whatCameBeforeACancellationCountsAgainstTheLimit() throws InterruptedException {
+    void bytesReceivedBeforeACancellationCountAgainstTheBandwidthLimit() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         incoming.limitEachPeer(OptionalLong.of(MIB));
-        long begun = scheduler.nanoTime();
+        long startNanos = scheduler.nanoTime();
         FetchItem item = new FetchItem(
                 entry,
                 new MemoryPartialFile(entry, content, 0),
                 new PrefixHasher(),
-                () -> scheduler.nanoTime() - begun > Duration.ofMillis(300).toNanos());
+                () -> scheduler.nanoTime() - startNanos > Duration.ofMillis(300).toNanos());
 
         assertFailed(fetch(item), FetchException.Kind.CANCELLED, 2 * MIB);
         scheduler.advance(Duration.ofSeconds(1));
@@ -285,7 +285,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void aServerWithABandwidthLimitKeepsItsReadersWaiting() throws InterruptedException {
+    void aThrottledServerSendsWaitMessagesSoThatTheFetchDoesNotTimeOut() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 3 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
         peer.outgoing.limitNode(OptionalLong.of(MIB / 10));
@@ -305,14 +305,14 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void aPlaceLostToOthersBetweenTwoRangesIsWaitedFor() throws InterruptedException {
+    void aFetchOfSeveralRangesSucceedsIfTheServerAllowsOnlyOneTransferAtATime() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 20 * MIB);
         FileEntry entry = peer.hold("f", 5, content);
-        ServeConfig one = new ServeConfig(1, 1, 1);
-        ServingNode narrow = new ServingNode(PEER, Set.of(ME, PEER), one, scheduler);
-        narrow.manifest.register(entry);
-        narrow.files.put(entry, content);
-        network.connect(PEER, (request, out) -> narrow.server().serve(request, out));
+        ServeConfig oneTransfer = new ServeConfig(1, 1, 1);
+        ServingNode limitedPeer = new ServingNode(PEER, Set.of(ME, PEER), oneTransfer, scheduler);
+        limitedPeer.manifest.register(entry);
+        limitedPeer.files.put(entry, content);
+        network.connect(PEER, (request, out) -> limitedPeer.server().serve(request, out));
 
         assertThat(fetch(item(entry, content, 0))).isEqualTo(new FetchOutcome.Received(20 * MIB));
     }
@@ -349,7 +349,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void aWorkerWaitsForTheHelloOfAnother() throws InterruptedException {
+    void aWorkerWaitsForARunningHandshakeInsteadOfStartingAnother() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 100);
         FileEntry entry = peer.hold("f", 5, content);
         List<FetchOutcome> waiting = new ArrayList<>();
@@ -377,11 +377,11 @@ class FetchSessionsAndTimeTest extends FetchFixture {
 
     /** Nodes never compare their clocks, so a wrong clock stops nothing. */
     @Test
-    void peersADayApartExchangeFiles() throws InterruptedException {
+    void aFetchSucceedsBetweenNodesWhoseClocksDifferByADay() throws InterruptedException {
         ManualScheduler tomorrow = new ManualScheduler();
         tomorrow.advance(Duration.ofDays(1));
-        for (ManualScheduler theirs : List.of(tomorrow, new ManualScheduler())) {
-            ServingNode other = new ServingNode(PEER, Set.of(ME, PEER), ServeConfig.defaults(), theirs);
+        for (ManualScheduler peerClock : List.of(tomorrow, new ManualScheduler())) {
+            ServingNode other = new ServingNode(PEER, Set.of(ME, PEER), ServeConfig.defaults(), peerClock);
             network.connect(PEER, (request, out) -> other.server().serve(request, out));
             for (int i = 0; i < 3; i++) {
                 byte[] content = SampleFiles.content(i, 3 * MIB);
@@ -394,11 +394,11 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void aPeerWithoutRoomForASessionIsBusyAndAskedAgain() throws InterruptedException {
+    void aPeerAtItsSessionLimitRepliesBusyAndALaterFetchSucceeds() throws InterruptedException {
         byte[] content = SampleFiles.content(1, 100);
         FileEntry entry = peer.hold("f", 5, content);
         for (int i = 0; i < ServerSessions.MAX_UNPROVEN_PER_NODE; i++) {
-            sayHelloAndNoMore(i);
+            openUnfinishedHandshake(i);
         }
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.BUSY, 0);
         assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.BUSY);
@@ -407,7 +407,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
         assertThat(fetch(item(entry, content, 0))).isEqualTo(new FetchOutcome.Received(100));
     }
 
-    private void sayHelloAndNoMore(int seed) {
+    private void openUnfinishedHandshake(int seed) {
         ClientHandshake handshake = new ClientHandshake(ServingNode.credentials(ME), PEER, new Random(1_000 + seed));
         try {
             peer.server().serve(handshake.hello(), message -> {});
@@ -417,7 +417,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void smallAnswersHaveAWayOfTheirOwn() throws InterruptedException {
+    void smallAndBulkResponsesUseSeparateConnections() throws InterruptedException {
         byte[] large = SampleFiles.content(1, 9 * MIB);
         byte[] small = SampleFiles.content(2, MIB);
         FileEntry bulk = peer.hold("bulk", 5, large);
@@ -436,7 +436,7 @@ class FetchSessionsAndTimeTest extends FetchFixture {
     }
 
     @Test
-    void aRestartIsNoWarningAndDoesNotHideAWrongSecret() throws Exception {
+    void aPeerRestartLogsNoWarningButAWrongSecretAfterwardsDoes() throws Exception {
         byte[] content = SampleFiles.content(1, 10);
         FileEntry entry = peer.hold("f", 5, content);
         fetch(item(entry, content, 0));

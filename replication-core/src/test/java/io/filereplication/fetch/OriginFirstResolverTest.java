@@ -33,7 +33,7 @@ class OriginFirstResolverTest {
     }
 
     @Test
-    void namesOnlyMembers() {
+    void onlyCurrentMembersAreCandidates() {
         members.remove(ORIGIN);
         assertThat(candidates()).hasSize(3).doesNotContain(ORIGIN);
         members.clear();
@@ -57,7 +57,7 @@ class OriginFirstResolverTest {
 
     /** An origin that sent a corrupt copy is asked last for this file. */
     @Test
-    void asksAnOriginWithABadCopyLastForThatFile() {
+    void anOriginThatSentACorruptCopyIsTriedLastForThatFile() {
         health.sentBadBytes(ORIGIN, PATH);
         assertThat(candidates()).endsWith(ORIGIN);
         assertThat(resolver.candidates(ORIGIN, FilePath.of("another"))).startsWith(ORIGIN);
@@ -66,7 +66,7 @@ class OriginFirstResolverTest {
     }
 
     @Test
-    void anUnreachablePeerIsLastUntilItAnswers() {
+    void anUnreachablePeerIsTriedLastUntilItResponds() {
         health.failed(ORIGIN);
         assertThat(candidates()).endsWith(ORIGIN);
         health.responded(ORIGIN);
@@ -77,7 +77,7 @@ class OriginFirstResolverTest {
     }
 
     @Test
-    void aPeerThatRefusedOurProofRestsForAMinute() {
+    void aPeerIsSkippedForAMinuteAfterAnAuthenticationFailure() {
         health.failedAuthentication(ORIGIN);
         health.failed(ORIGIN);
         scheduler.advance(Duration.ofSeconds(59));
@@ -87,7 +87,7 @@ class OriginFirstResolverTest {
     }
 
     @Test
-    void whatIsRememberedIsBounded() {
+    void theNumberOfRememberedPeerFailuresIsBounded() {
         for (int i = 0; i < 5_000; i++) {
             health.failed(NodeId.of("m" + i));
             health.sentBadBytes(ORIGIN, FilePath.of("p" + i));

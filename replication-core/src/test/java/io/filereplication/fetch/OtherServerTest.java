@@ -32,11 +32,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** The server lies, has another build, or is an impostor that answers the hello. */
+/** Fetches from a server that sends wrong content, runs another software version, or forges the handshake. */
 class OtherServerTest extends AttackFixture {
     /** A lying member sends frames with correct digests, but the whole file has a wrong digest. */
     @Test
-    void anotherFileUnderThisNameIsAChecksumMismatch() throws InterruptedException {
+    void wrongContentInAuthenticMessagesIsAChecksumMismatch() throws InterruptedException {
         byte[] right = SampleFiles.content(8, 100);
         FileEntry wanted = SampleFiles.entry("small", 6, PEER, right);
         State state = state();
@@ -67,16 +67,19 @@ class OtherServerTest extends AttackFixture {
         assertAllIsAsInWhenSessionsHaveEnded(state);
     }
 
-    /** A server of another build refuses the version. The client counts this neither as unreachable nor as a failed proof. */
+    /**
+     * A server of another release rejects the protocol version. The client reports this neither as unreachable nor as
+     * an authentication failure.
+     */
     @Test
-    void aRefusedVersionIsNeitherSilenceNorAFailedProof() throws InterruptedException {
+    void aRequestRejectedForItsProtocolVersionFailsAsUnsupportedVersion() throws InterruptedException {
         State state = state();
-        RefusalCode[] said = {RefusalCode.BUSY};
-        ServerSessions sessions = connectToAServerThat((sealer, answer) -> sealer.rejectAll(answer, said[0]));
+        RefusalCode[] rejectionCode = {RefusalCode.BUSY};
+        ServerSessions sessions = connectToAServerThat((sealer, answer) -> sealer.rejectAll(answer, rejectionCode[0]));
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.BUSY, 0);
-        said[0] = RefusalCode.VERSION;
+        rejectionCode[0] = RefusalCode.VERSION;
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.UNSUPPORTED_VERSION, 0);
-        said[0] = RefusalCode.BUSY;
+        rejectionCode[0] = RefusalCode.BUSY;
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.BUSY, 0);
         assertThat(ProvenSessions.of(sessions)).isEqualTo(1);
         assertThat(fetcher.rejections().values()).containsOnly(0L);
@@ -85,7 +88,7 @@ class OtherServerTest extends AttackFixture {
     }
 
     @Test
-    void aServerThatRejectsTheFlagOfAMoveGetsThePlainRequest() throws Exception {
+    void aHoldRequestIsRepeatedWithoutTheTrustFlagIfTheServerRejectsThatFlag() throws Exception {
         List<FileToHold> move =
                 List.of(new FileToHold(entry.path(), entry.sha256(), 2 * MIB, Attributes.NONE).trusting());
         assertThat(fetcher.hold(PEER, move)).hasSize(1);
@@ -117,7 +120,7 @@ class OtherServerTest extends AttackFixture {
     }
 
     @Test
-    void aServerWithoutACommonVersionIsNeitherSilentNorAFailedProof() throws InterruptedException {
+    void aHandshakeWithoutACommonProtocolVersionFailsAsUnsupportedVersion() throws InterruptedException {
         State state = state();
         scheduler.advance(Duration.ofHours(2));
         network.connect(PEER, (request, out) -> {
@@ -144,7 +147,7 @@ class OtherServerTest extends AttackFixture {
         "magic number, 0, MALFORMED",
         "kind, 5, MALFORMED"
     })
-    void aFlippedAnswerToAHelloOpensNoSession(String field, int at, ProofFailure kind) throws InterruptedException {
+    void aTamperedHandshakeResponseOpensNoSession(String field, int at, ProofFailure kind) throws InterruptedException {
         State state = state();
         Map<ProofFailure, Long> counted = fetcher.rejections();
         scheduler.advance(Duration.ofHours(2));
@@ -160,7 +163,7 @@ class OtherServerTest extends AttackFixture {
     }
 
     @Test
-    void anAnswerToAHelloThatIsFarTooLongIsNone() throws InterruptedException {
+    void anOversizedHandshakeResponseIsRejectedAsMalformed() throws InterruptedException {
         State state = state();
         scheduler.advance(Duration.ofHours(2));
         network.onAnswer(packets ->

@@ -35,7 +35,7 @@ class PeerFailureLogTest {
     }
 
     @Test
-    void anOutageIsTwoLinesHoweverLongItIs() {
+    void anOutageLogsOneLineAtItsStartAndOneAtItsEnd() {
         for (int i = 0; i < 100; i++) {
             failureLog.unreachable(PEER, "No way");
             time.advance(NodeLog.SUMMARY_INTERVAL.dividedBy(2));
@@ -49,14 +49,14 @@ class PeerFailureLogTest {
     }
 
     @Test
-    void aPeerThatIsWellIsNotMentioned() {
+    void nothingIsLoggedForAHealthyPeer() {
         failureLog.responded(PEER);
 
         assertThat(lines()).isEmpty();
     }
 
     @Test
-    void aPeerThatGoesToAndFroIsMentionedOnceAMinute() {
+    void aFlappingPeerIsLoggedOnceAMinute() {
         for (int i = 0; i < 600; i++) {
             failureLog.unreachable(PEER, "No way");
             failureLog.responded(PEER);
@@ -67,7 +67,7 @@ class PeerFailureLogTest {
     }
 
     @Test
-    void aFailedProofIsAWarningEvenOfAPeerThatCouldNotBeReachedBefore() {
+    void anAuthenticationFailureLogsAWarningEvenIfThePeerWasUnreachableBefore() {
         failureLog.unreachable(PEER, "No way");
         for (int i = 0; i < 100; i++) {
             failureLog.proofFailed(PEER, "another secret");

@@ -55,7 +55,7 @@ final class ResumableFileTest {
     }
 
     @Test
-    void keepsTheBytesIfCancelled() throws Exception {
+    void aCancelledResumeKeepsThePartialFile() throws Exception {
         ResumableFile file = with(CONTENT, CONTENT.length);
 
         assertThat(file.resume(() -> true)).isEmpty();
@@ -65,7 +65,7 @@ final class ResumableFileTest {
     }
 
     @Test
-    void theNextPeerContinuesOnlyAfterBytesThatWereBothHashedAndWritten() throws Exception {
+    void aFetchRestartsFromZeroIfMoreBytesWereHashedThanWritten() throws Exception {
         ResumableFile file = with(CONTENT, 0);
         FetchItem first = item(file);
         first.hasher().update(ByteBuffer.wrap(CONTENT, 0, CHUNK));

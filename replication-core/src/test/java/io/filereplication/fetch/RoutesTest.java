@@ -54,7 +54,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aMemberFeedsExactlyThoseThatMayAskIt() {
+    void aMemberRelaysOnlyToTheMembersAfterItInTheChain() {
         for (NodeId origin : GROUP.members()) {
             for (NodeId one : GROUP.members()) {
                 List<NodeId> relays = routesOf(one.value()).chain().relays(putBy(origin.value()));
@@ -70,7 +70,7 @@ final class RoutesTest {
     }
 
     @Test
-    void relaysThatFailedAreLeftOut() {
+    void unreachableAndCorruptRelaysAreLeftOutOfTheChain() {
         health.failed(id("n4"));
         health.sentBadBytes(id("n2"), file.path());
 
@@ -78,7 +78,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatDidNotBeginGetsLittleTimeForAWhile() {
+    void theTimeoutForARelayIsTemporarilyShortenedAfterItFailedToStartAFile() {
         Duration usual = routes.chain().grace(id("n4"), time.nanoTime());
         routes.chain().didNotBegin(id("n4"));
         assertThat(routes.chain().grace(id("n4"), time.nanoTime())).isLessThan(usual.dividedBy(10));
@@ -88,22 +88,22 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatSendsOtherFilesGetsMoreTimeUpToALimit() {
-        long begun = time.nanoTime();
+    void theTimeoutForARelayGrowsUpToALimitWhileItSendsOtherFiles() {
+        long startNanos = time.nanoTime();
         Leg other = begin(file, id("n4"), 0, 0);
         for (int chunk = 0; chunk < 30; chunk++) {
             time.advance(Duration.ofMillis(100));
             other.received(MIB);
         }
-        assertThat(routes.chain().grace(id("n4"), begun)).hasSeconds(4);
+        assertThat(routes.chain().grace(id("n4"), startNanos)).hasSeconds(4);
 
         time.advance(Duration.ofSeconds(30));
         other.received(MIB);
-        assertThat(routes.chain().grace(id("n4"), begun)).hasSeconds(10);
+        assertThat(routes.chain().grace(id("n4"), startNanos)).hasSeconds(10);
     }
 
     @Test
-    void aRelayWhoseChunksTakeLongGetsMoreTime() {
+    void theTimeoutForARelayGrowsIfItsChunksArriveSlowly() {
         Leg other = begin(file, id("n4"), 0, 0);
         time.advance(Duration.ofSeconds(2));
         other.received(MIB);
@@ -112,7 +112,7 @@ final class RoutesTest {
     }
 
     @Test
-    void smallFilesThatWereQueuedDuringABatchFollowItHoweverLongTheyWait() {
+    void aSmallFileQueuedBeforeABatchEndsIsRelayedHoweverLateItIsPulled() {
         FileEntry small = putBy("n1", 10);
         long queued = time.nanoTime();
         time.advance(Duration.ofSeconds(5));
@@ -124,7 +124,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRivalIsAheadOfABatchOnlyIfItHasTheLastFile() {
+    void anAlternativeSourceIsProbedForTheLastFileOfABatchBeforeItsSpeedIsTested() {
         FileEntry largest = putBy("n1", MIB);
         FileEntry last = putBy("n1", 100);
         Leg leg = routes.races().begin(largest, last, id("n4"), 0, 0);
@@ -135,7 +135,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aReviewThatARaceHasDelayedDoesNotMakeTheRelayLookSlowerAfterwards() {
+    void aDelayedThroughputCheckDoesNotCauseAFalseSlowdownAtTheNextCheck() {
         Leg leg = begin(file, id("n4"), 0, 0);
         leg.received(MIB);
         assertThat(review(leg, 2 * MIB)).isNotEmpty();
@@ -147,7 +147,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aFewSmallFilesTakeTheChainOnlyBehindABatchOfTheirOrigin() {
+    void aSmallFileIsRelayedOnlyDuringOrShortlyAfterABatchFromTheSameOrigin() {
         assertThat(isRelayed(putBy("n1", MIB + 1))).isTrue();
         assertThat(isRelayed(putBy("n1", MIB))).isFalse();
 
@@ -162,7 +162,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatLosesARaceIsPassedOverByAllItsTransfers() {
+    void allTransfersSkipARelayThatIsSlowerThanAnAlternativeSource() {
         Leg leg = withoutFirstChunk("n4");
         Leg other = begin(file, id("n4"), 0, 0);
 
@@ -176,7 +176,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRaceForATinyFileUsesTheLargestFileThatTheRelayHasSent() {
+    void aSpeedTestDuringATinyFetchUsesTheLargestFileThatTheRelayHasSent() {
         FileEntry tiny = putBy("n1", 100);
         assertThat(review(begin(tiny, id("n4"), 0, 0), 0)).isEmpty();
         FileEntry larger = putBy("n1", MIB);
@@ -190,7 +190,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatKeepsUpStaysAndIsRacedLessOften() {
+    void aFastEnoughRelayIsKeptAndItsSpeedIsTestedLessAndLessOften() {
         Leg leg = begin(file, id("n4"), 0, 0);
         List<Integer> races = new ArrayList<>();
         for (int second = 1; second <= 50; second++) {
@@ -205,7 +205,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRivalAtAnotherSiteIsRacedRarelyUnlessTheRelaySlowsDown() {
+    void aSourceAtAnotherSiteIsRarelySpeedTestedUnlessTheRelaySlowsDown() {
         routes.chain().arrange(Map.of("n1", "a", "n2", "a", "n3", "a", "n4", "b", "n5", "b"), any -> true);
         Leg leg = begin(file, id("n4"), 0, 0);
         List<Integer> races = new ArrayList<>();
@@ -222,7 +222,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatStallsIsRacedAtTheNextReview() {
+    void aStalledRelayIsReplacedAtTheNextThroughputCheck() {
         Leg leg = begin(file, id("n4"), 0, 0);
         leg.received(10 * MIB);
         review(leg, 2 * MIB);
@@ -232,7 +232,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatHasBecomeSlowBetweenTwoFilesIsRacedAtTheNextReview() {
+    void aRelayThatSlowsDownBetweenTwoFilesIsReplacedAtTheNextThroughputCheck() {
         Leg earlier = begin(file, id("n4"), 0, 0);
         earlier.received(10 * MIB);
         review(earlier, 2 * MIB);
@@ -246,7 +246,7 @@ final class RoutesTest {
     }
 
     @Test
-    void theLastChunkOfALargeFileIsRacedOnlyIfItsRelayStalls() {
+    void theRelayOfANearlyCompleteFileIsReplacedOnlyIfItStalls() {
         Leg leg = begin(putBy("n1", 11 * MIB), id("n4"), 0, 0);
         leg.received(10 * MIB);
         assertThat(review(leg, 0)).isEmpty();
@@ -256,7 +256,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatSlowsDownLateInABatchIsRaced() {
+    void aRelayThatSlowsDownLateInABatchIsReplaced() {
         Leg leg = begin(putBy("n1", MIB), id("n4"), 0, 0);
         leg.received(5 * MIB);
 
@@ -265,7 +265,7 @@ final class RoutesTest {
     }
 
     @Test
-    void shortLegsThatFollowEachOtherShareTheIntervalOfAReview() {
+    void consecutiveShortFetchesDoNotResetTheTimerOfTheThroughputCheck() {
         assertThat(List.of(shortLeg(MIB), shortLeg(MIB), shortLeg(MIB), shortLeg(MIB)))
                 .containsExactly(1_000L, 600L, 200L, 0L);
 
@@ -274,13 +274,16 @@ final class RoutesTest {
     }
 
     @Test
-    void theBytesOfEarlierShortLegsShowThatARelayIsLimitedByProcessors() {
+    void aRelayIsNotSpeedTestedIfEarlierShortFetchesShowVeryHighThroughput() {
         assertThat(List.of(shortLeg(150 * MIB), shortLeg(150 * MIB))).containsExactly(1_000L, 600L);
 
         assertThat(begin(file, id("n4"), 0, 0).review()).isNull();
     }
 
-    /** Runs a leg of 400 ms, and returns the milliseconds from its beginning until its first review was due. */
+    /**
+     * Simulates a fetch of 400 ms. Returns the milliseconds from its start until its first check for a better source
+     * was due.
+     */
     private long shortLeg(long bytes) {
         Leg leg = begin(file, id("n4"), 0, 0);
         long dueMillis = leg.untilFirstReview().toMillis();
@@ -291,7 +294,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aRelayThatIsLimitedByProcessorsIsNotRaced() {
+    void aRelayWithVeryHighThroughputIsNotSpeedTested() {
         Leg leg = begin(file, id("n4"), 0, 0);
         leg.received(500 * MIB);
 
@@ -299,7 +302,7 @@ final class RoutesTest {
     }
 
     @Test
-    void rivalsThatAreNotAheadAreProbedFromTheNearestToTheOrigin() {
+    void probesGoMostlyToTheNearestAlternativeSourceAndOccasionallyToFartherOnes() {
         Leg leg = withoutFirstChunk("n4");
         List<NodeId> rivals = new ArrayList<>();
         for (int i = 0; i < 13; i++) {
@@ -349,7 +352,7 @@ final class RoutesTest {
     }
 
     @Test
-    void theWideWindowHasAChunkForEachPeerUpToALimit() {
+    void theEnlargedRequestWindowGrowsByOneChunkPerPeerUpToALimit() {
         Map.of(3, 12, 20, 28, 200, 72).forEach((peers, mib) -> {
             List<NodeId> all =
                     IntStream.range(0, peers).mapToObj(n -> id("n" + n)).toList();
@@ -361,7 +364,9 @@ final class RoutesTest {
         });
     }
 
-    /** Returns a leg whose relay has used up the time for its first chunk. */
+    /**
+     * Starts a fetch whose relay sends nothing during the first two reviews, so that the next review may start a race.
+     */
     private Leg withoutFirstChunk(String relay) {
         Leg leg = begin(file, id(relay), 0, 0);
         Probe withoutRace = new Probe(id("n3"), file, 4 * MIB, 0);
@@ -386,7 +391,7 @@ final class RoutesTest {
         return routes.races().begin(entry, entry, source, position, earlierLegs);
     }
 
-    /** Pulls a file that is queued now. */
+    /** Reports a pull of {@code entry} to the chain, and returns true if the file is relayed. */
     private boolean isRelayed(FileEntry entry) {
         routes.chain().pulls(entry, time.nanoTime());
         return routes.chain().isRelayed(entry, time.nanoTime());

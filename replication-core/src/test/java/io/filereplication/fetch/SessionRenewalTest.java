@@ -38,17 +38,17 @@ import org.junit.jupiter.api.io.TempDir;
 class SessionRenewalTest extends FetchFixture {
     private static final Duration A_LONG_TIME = Duration.ofMinutes(5);
     private static final Duration SESSION_AGE = FetchConfig.defaults().sessionAge();
-    /** Kind of this message in docs/internals/protocol.md. */
+    /** The type code of a handshake response; see docs/internals/protocol.md. */
     private static final int HELLO_ANSWER = 2;
 
-    private static final FetchOutcome ALL = new FetchOutcome.Received(100);
+    private static final FetchOutcome RECEIVED = new FetchOutcome.Received(100);
 
     private final byte[] content = SampleFiles.content(1, 100);
     private final FileEntry entry = peer.hold("f", 5, content);
 
     @BeforeEach
     void aSessionIsOpened() throws InterruptedException {
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(1);
     }
 
@@ -69,7 +69,7 @@ class SessionRenewalTest extends FetchFixture {
         return peer.server().stats().provenSessions();
     }
 
-    private void keepBack(Predicate<byte[]> packets) {
+    private void delayResponses(Predicate<byte[]> packets) {
         network.onAnswer(all -> all.stream()
                 .map(sent -> packets.test(sent.bytes()) ? new Sent(sent.bytes(), A_LONG_TIME.toNanos()) : sent)
                 .toList());
@@ -86,16 +86,16 @@ class SessionRenewalTest extends FetchFixture {
     @Test
     void aSessionIsRenewedWhenItIsOldEnough() throws InterruptedException {
         scheduler.advance(SESSION_AGE.minusSeconds(1));
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(1);
         scheduler.advance(Duration.ofSeconds(1));
-        assertThat(fetch()).isEqualTo(ALL);
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(2);
         assertThat(sessions()).isEqualTo(2);
     }
 
-    /** Hold requests are the only ones that a node sends if it makes all puts itself. */
+    /** The test uses hold requests, because a node that is the origin of all files sends no other requests. */
     @Test
     void aStoppedPeerIsLoggedAsUnreachableAndNotAsAFailedRenewal() throws Exception {
         List<FileToHold> files =
@@ -115,29 +115,29 @@ class SessionRenewalTest extends FetchFixture {
     }
 
     @Test
-    void aRenewalThatMeetsSilenceLeavesTheSessionInUseAndIsTriedAgainAfterAPause() throws InterruptedException {
+    void afterARenewalTimesOutTheOldSessionIsUsedAndTheRenewalIsRetriedLater() throws InterruptedException {
         scheduler.advance(SESSION_AGE);
-        keepBack(SessionRenewalTest::isHelloAnswer);
-        long begun = scheduler.nanoTime();
+        delayResponses(SessionRenewalTest::isHelloAnswer);
+        long startNanos = scheduler.nanoTime();
         for (int i = 0; i < 5; i++) {
-            assertThat(fetch()).isEqualTo(ALL);
+            assertThat(fetch()).isEqualTo(RECEIVED);
         }
         assertThat(hellos()).as("one renewal").isEqualTo(2);
         assertThat(sessions()).isEqualTo(1);
         assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.WELL);
 
-        scheduler.advance(PeerSessions.RENEWAL_PAUSE.minusNanos(scheduler.nanoTime() - begun));
+        scheduler.advance(PeerSessions.RENEWAL_PAUSE.minusNanos(scheduler.nanoTime() - startNanos));
         network.onAnswer(UnaryOperator.identity());
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(3);
         assertThat(sessions()).as("the old session and the new one").isEqualTo(2);
     }
 
     @Test
-    void aSessionThatIsNeverRenewedIsGivenUpBeforeItsServerEndsIt() throws InterruptedException {
-        keepBack(SessionRenewalTest::isHelloAnswer);
+    void theClientDropsASessionThatItCannotRenewBeforeTheServerExpiresIt() throws InterruptedException {
+        delayResponses(SessionRenewalTest::isHelloAnswer);
         for (Duration age = Duration.ZERO; age.compareTo(PeerSessions.MAX_AGE) < 0; age = age.plusMinutes(5)) {
-            assertThat(fetch()).as("at %s", age).isEqualTo(ALL);
+            assertThat(fetch()).as("at %s", age).isEqualTo(RECEIVED);
             scheduler.advance(Duration.ofMinutes(5));
         }
         assertSilent(fetch(), 0);
@@ -145,7 +145,7 @@ class SessionRenewalTest extends FetchFixture {
     }
 
     @Test
-    void aPeerWithoutRoomForAnotherSessionIsAskedInTheOneThereIs() throws Exception {
+    void theOldSessionStaysInUseIfThePeerIsAtItsSessionLimit() throws Exception {
         scheduler.advance(SESSION_AGE);
         for (int i = 0; i < ServerSessions.MAX_UNPROVEN_PER_NODE; i++) {
             Random random = new Random(1_000 + i);
@@ -153,18 +153,18 @@ class SessionRenewalTest extends FetchFixture {
             peer.server().serve(hello, message -> {});
         }
         long before = hellos();
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).as("one refused hello").isEqualTo(before + 1);
         assertThat(sessions()).isEqualTo(1);
 
         scheduler.advance(PeerSessions.RENEWAL_PAUSE);
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(sessions()).isEqualTo(2);
     }
 
     /** Only the worker that renews the session waits for the new one. */
     @Test
-    void othersGoOnInTheSessionWhileItIsRenewed() throws InterruptedException {
+    void otherWorkersUseTheOldSessionDuringItsRenewal() throws InterruptedException {
         scheduler.advance(SESSION_AGE);
         List<FetchOutcome> meanwhile = new ArrayList<>();
         network.onRequest(hello -> {
@@ -178,17 +178,17 @@ class SessionRenewalTest extends FetchFixture {
             return hello;
         });
 
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
 
-        assertThat(meanwhile).containsExactly(ALL);
+        assertThat(meanwhile).containsExactly(RECEIVED);
         assertThat(hellos()).isEqualTo(2);
         assertThat(sessions()).isEqualTo(2);
     }
 
     @Test
-    void aSessionThatIsRefusedWhileItIsRenewedIsNotComeBackTo() throws InterruptedException {
+    void aSessionThatThePeerRejectsDuringItsRenewalIsNotUsedAgain() throws InterruptedException {
         scheduler.advance(SESSION_AGE);
-        keepBack(SessionRenewalTest::isHelloAnswer);
+        delayResponses(SessionRenewalTest::isHelloAnswer);
         List<FetchOutcome> meanwhile = new ArrayList<>();
         AtomicInteger polls = new AtomicInteger();
         FetchItem impatient = new FetchItem(
@@ -212,12 +212,12 @@ class SessionRenewalTest extends FetchFixture {
         assertFailed(meanwhile.get(0), FetchException.Kind.CANCELLED, 0);
         assertThat(peer.server().stats().authFailures()).containsOnly(Map.entry(ProofFailure.UNKNOWN_SESSION, 1L));
         network.onAnswer(UnaryOperator.identity());
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(2);
     }
 
     @Test
-    void aConnectionThatBreaksLeavesTheSessionAsItIs() throws InterruptedException {
+    void aSessionSurvivesABrokenConnection() throws InterruptedException {
         network.onAnswer(packets -> List.of()); // the connection ends without an answer
         assertFailed(fetch(), FetchException.Kind.UNREACHABLE, 0);
         network.onAnswer(UnaryOperator.identity());
@@ -226,20 +226,20 @@ class SessionRenewalTest extends FetchFixture {
         fetcher.reportMismatch(PEER, entry);
         connect();
 
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(1);
     }
 
     /**
-     * An attacker can use up the permits for refusals, so that the client gets no answer. Hellos have separate permits, so the client can
-     * open a new session.
+     * An attacker can exhaust the server's rate limit for rejections, so that a client with an unknown session gets no
+     * response. Handshakes have a separate limit, so the client can open a new session.
      */
     @Test
-    void aSessionInWhichARequestMeetsSilenceMakesWayForAnother() throws InterruptedException {
-        keepBack(SessionRenewalTest::isUniformRefusal);
+    void aSessionIsReplacedAfterARequestGetsNoResponse() throws InterruptedException {
+        delayResponses(SessionRenewalTest::isUniformRefusal);
         peer.restart();
         assertSilent(fetch(), 0);
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(1);
 
         peer.restart();
@@ -251,24 +251,24 @@ class SessionRenewalTest extends FetchFixture {
 
     /** If hellos get no answer either, the session may still be valid. The client uses it again when the peer answers. */
     @Test
-    void aSessionOutlivesSilenceThatMeetsHellosAsWell() throws InterruptedException {
-        keepBack(packet -> true);
+    void aSessionIsKeptIfBothRequestsAndHandshakesTimeOut() throws InterruptedException {
+        delayResponses(packet -> true);
         assertSilent(fetch(), 0);
         assertSilent(fetch(), 0);
         assertThat(hellos()).isEqualTo(2);
 
         network.onAnswer(UnaryOperator.identity());
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).as("no new hello").isEqualTo(2);
         assertThat(sessions()).isEqualTo(1);
 
         scheduler.advance(PeerSessions.RENEWAL_PAUSE);
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(sessions()).isEqualTo(2);
     }
 
     @Test
-    void aPeerThatSpeaksAndThenFallsSilentKeepsItsSession() throws InterruptedException {
+    void aSessionIsKeptIfAResponseStallsMidway() throws InterruptedException {
         byte[] large = SampleFiles.content(2, 3 * MIB);
         FileEntry other = peer.hold("large", 6, large);
         network.onAnswer(
@@ -276,20 +276,20 @@ class SessionRenewalTest extends FetchFixture {
         assertSilent(fetch(item(other, large, 0)), MIB);
         network.onAnswer(UnaryOperator.identity());
 
-        assertThat(fetch()).isEqualTo(ALL);
+        assertThat(fetch()).isEqualTo(RECEIVED);
         assertThat(hellos()).isEqualTo(1);
     }
 
     /** A session is replaced before its secret is removed, so that the removal causes no failure. */
     @Test
-    void aSessionOfWhatIsNoMoreThePrimarySecretIsNotUsedHoweverSilentThePeer(@TempDir Path directory)
+    void aSessionOfThePreviousPrimarySecretIsNotUsedEvenIfItsRenewalTimesOut(@TempDir Path directory)
             throws InterruptedException {
-        RotatedSecrets mine = new RotatedSecrets(directory.resolve("mine"), scheduler::nanoTime);
-        RotatedSecrets theirs = new RotatedSecrets(directory.resolve("theirs"), scheduler::nanoTime);
-        mine.write(List.of("k1", "k2"));
-        theirs.write(List.of("k1", "k2"));
+        RotatedSecrets clientSecrets = new RotatedSecrets(directory.resolve("mine"), scheduler::nanoTime);
+        RotatedSecrets serverSecrets = new RotatedSecrets(directory.resolve("theirs"), scheduler::nanoTime);
+        clientSecrets.write(List.of("k1", "k2"));
+        serverSecrets.write(List.of("k1", "k2"));
         try (FileServer server = new FileServer(
-                credentials(theirs, PEER),
+                credentials(serverSecrets, PEER),
                 peer.manifest,
                 peer.files.files(),
                 () -> peer.members,
@@ -298,19 +298,19 @@ class SessionRenewalTest extends FetchFixture {
                 peer.capacity,
                 new Random(5))) {
             network.connect(PEER, server::serve);
-            AuthenticatedFetcher rotating = fetcher(credentials(mine, ME));
-            assertThat(rotating.fetch(PEER, List.of(item(entry, content, 0)))).containsExactly(ALL);
+            AuthenticatedFetcher rotating = fetcher(credentials(clientSecrets, ME));
+            assertThat(rotating.fetch(PEER, List.of(item(entry, content, 0)))).containsExactly(RECEIVED);
 
-            mine.write(List.of("k2", "k1"));
+            clientSecrets.write(List.of("k2", "k1"));
             scheduler.advance(Duration.ofSeconds(2));
-            keepBack(SessionRenewalTest::isHelloAnswer);
+            delayResponses(SessionRenewalTest::isHelloAnswer);
             assertSilent(rotating.fetch(PEER, List.of(item(entry, content, 0))).get(0), 0);
             network.onAnswer(UnaryOperator.identity());
-            assertThat(rotating.fetch(PEER, List.of(item(entry, content, 0)))).containsExactly(ALL);
+            assertThat(rotating.fetch(PEER, List.of(item(entry, content, 0)))).containsExactly(RECEIVED);
 
-            theirs.write(List.of("k2"));
+            serverSecrets.write(List.of("k2"));
             scheduler.advance(Duration.ofSeconds(2));
-            assertThat(rotating.fetch(PEER, List.of(item(entry, content, 0)))).containsExactly(ALL);
+            assertThat(rotating.fetch(PEER, List.of(item(entry, content, 0)))).containsExactly(RECEIVED);
             assertThat(server.stats().authFailures()).isEmpty();
             assertThat(server.stats().hellos()).isEqualTo(3);
         }

@@ -11,7 +11,7 @@ final class SilenceLimitTest {
     private final SilenceLimit limit = new SilenceLimit(Duration.ofSeconds(3), Duration.ofSeconds(15));
 
     @Test
-    void followsTheLongestWaitWithinItsBounds() {
+    void theTimeoutIsThreeTimesTheLongestRecentWaitWithinItsBounds() {
         limit.waited(SECOND / 10, 0);
         assertThat(limit.nanos(0)).isEqualTo(3 * SECOND);
         limit.waited(2 * SECOND, 0);
@@ -22,7 +22,7 @@ final class SilenceLimitTest {
     }
 
     @Test
-    void forgetsASlowLink() {
+    void aLongWaitStopsRaisingTheTimeoutAfterThirtySeconds() {
         limit.waited(4 * SECOND, 0);
         assertThat(limit.nanos(30 * SECOND)).isEqualTo(3 * SECOND);
         limit.waited(2 * SECOND, 30 * SECOND);

@@ -43,7 +43,7 @@ class SnapshotPeersTest extends FetchFixture {
     }
 
     @Test
-    void hearsWhatAPeerOffersAndFetchesTheFiles() throws Exception {
+    void listsTheSnapshotsOfAPeerAndFetchesTheirFiles() throws Exception {
         connectToSnapshots();
         snapshots.offers.add(OFFER);
         byte[] content = SampleFiles.content(1, 3 * MIB + 5);
@@ -58,9 +58,11 @@ class SnapshotPeersTest extends FetchFixture {
         }
     }
 
-    /** Both sides prove the group of the snapshots, which has another id. The log names the group itself. */
+    /**
+     * Snapshot sessions authenticate with an id that is derived from the group's id. Log lines show the group's own id.
+     */
     @Test
-    void theDerivedGroupIsProvenAndTheGroupItselfIsLogged() throws Exception {
+    void snapshotSessionsAuthenticateWithADerivedGroupIdButLogTheOriginalId() throws Exception {
         connectToSnapshots();
         Credentials derived =
                 new Credentials(ServingNode.secrets(), ServingNode.CLUSTER, ServingNode.GROUP.ofSnapshots(), ME);
@@ -71,16 +73,16 @@ class SnapshotPeersTest extends FetchFixture {
         }
     }
 
-    /** A session for the files of a group is worth nothing for its snapshots. */
+    /** The credentials for the files of a group are not valid for its snapshots. */
     @Test
-    void theFetcherOfTheGroupsFilesCannotAskForSnapshots() {
+    void aSnapshotRequestWithTheCredentialsForFilesFailsAuthentication() {
         connectToSnapshots();
         assertFails(FetchException.Kind.AUTHENTICATION, fetcher);
         assertThat(snapshots.questions).isEmpty();
     }
 
     @Test
-    void aServerOfFilesRefusesTheQuestionAndStaysUsable() throws Exception {
+    void aFileServerRejectsASnapshotRequestAndStillServesFiles() throws Exception {
         byte[] content = SampleFiles.content(1, 10);
         FileEntry file = peer.hold("f", 5, content);
         assertThatThrownBy(() -> fetcher.snapshots(PEER, NEEDED))
@@ -90,9 +92,9 @@ class SnapshotPeersTest extends FetchFixture {
         assertThat(network.sentRequests()).as("a hello and two requests").isEqualTo(3);
     }
 
-    /** A build that does not know the kind answers as if the sender had not proven the secret. */
+    /** An older release does not know this request type, and responds as it does to an unauthenticated sender. */
     @Test
-    void anOldServerThatDoesNotKnowTheQuestionStaysUsable() throws Exception {
+    void anOldServerStillServesFilesAfterAnUnsupportedSnapshotRequest() throws Exception {
         byte[] content = SampleFiles.content(1, 10);
         FileEntry file = peer.hold("f", 5, content);
         network.connect(PEER, (request, out) -> {
@@ -106,9 +108,9 @@ class SnapshotPeersTest extends FetchFixture {
         assertThat(fetch(item(file, content, 0))).isEqualTo(new FetchOutcome.Received(10));
     }
 
-    /** An old node does not serve the group of the snapshots, and ends the answer without a message. */
+    /** An older release serves no snapshots, and closes the response without sending a message. */
     @Test
-    void aNodeWithoutSnapshotsIsUnreachableForThem() {
+    void aSnapshotRequestToANodeWithoutSnapshotSupportFailsAsUnreachable() {
         network.connect(PEER, (request, out) -> {});
         assertFails(FetchException.Kind.UNREACHABLE, fetcher);
         assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.UNREACHABLE);

@@ -25,17 +25,17 @@ import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** One file from three peers at once. */
+/** Tests the fetch of one file from three peers in parallel. */
 final class StripedFetchTest extends FetchFixture {
     private final byte[] content = SampleFiles.content(1, 20 * MIB + 5);
     private final FileEntry entry = peer.hold("large", 1, content);
-    private final ServingNode second = another("n3");
-    private final ServingNode third = another("n4");
+    private final ServingNode second = addPeer("n3");
+    private final ServingNode third = addPeer("n4");
     private NodeId answering = PEER;
 
     @Test
     void everyPeerSendsAPartAndNoByteComesTwice() throws Exception {
-        assertWhole(striped(0));
+        assertFetchCompletes(striped(0));
 
         assertThat(List.of(sentBy(peer), sentBy(second), sentBy(third))).allMatch(bytes -> bytes >= 2 * MIB);
         assertThat(sentBy(peer) + sentBy(second) + sentBy(third)).isEqualTo(content.length);
@@ -43,7 +43,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void theSenderOfAChunkIsKnownWhileItIsAppended() throws Exception {
+    void eachChunkIsAttributedToThePeerThatSentIt() throws Exception {
         Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), content.length));
         Map<NodeId, Long> counted = new HashMap<>();
         ResumableFile file = new ResumableFile(item(entry, content, 0).destination());
@@ -56,7 +56,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void noMoreThanTheWindowIsRequestedAhead() throws Exception {
+    void theBytesInFlightNeverExceedTheRequestWindow() throws Exception {
         FetchItem item = striped(0);
         List<Long> ahead = new ArrayList<>();
         network.onAnswer(packets -> {
@@ -64,7 +64,7 @@ final class StripedFetchTest extends FetchFixture {
             return packets;
         });
 
-        assertWhole(item);
+        assertFetchCompletes(item);
         assertThat(ahead).allMatch(bytes -> bytes <= 12 * MIB);
     }
 
@@ -74,7 +74,7 @@ final class StripedFetchTest extends FetchFixture {
         network.disconnect(PEER);
         second.files.doubt(entry);
 
-        assertWhole(striped(3 * MIB));
+        assertFetchCompletes(striped(3 * MIB));
         assertThat(sentBy(third)).isEqualTo(content.length - 3 * MIB);
         assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.UNREACHABLE);
     }
@@ -90,7 +90,7 @@ final class StripedFetchTest extends FetchFixture {
             return packets;
         });
 
-        assertWhole(item);
+        assertFetchCompletes(item);
         assertThat(ahead).allMatch(bytes -> bytes <= 8 * MIB);
         assertThat(sentBy(peer)).isEqualTo(content.length);
     }
@@ -100,15 +100,15 @@ final class StripedFetchTest extends FetchFixture {
     void othersSendTheRangesOfAPeerThatStalls() throws Exception {
         changeFramesOf(
                 second, frame -> new Sent(frame.bytes(), Duration.ofHours(1).toNanos()));
-        long begun = scheduler.nanoTime();
+        long startNanos = scheduler.nanoTime();
 
-        assertWhole(striped(0));
-        assertThat(Duration.ofNanos(scheduler.nanoTime() - begun)).isLessThan(Duration.ofSeconds(1));
+        assertFetchCompletes(striped(0));
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - startNanos)).isLessThan(Duration.ofSeconds(1));
     }
 
     @Test
     @Tag("slow")
-    void aRequestGetsAHeadStartOnTheNextOneToItsPeer() throws Exception {
+    void consecutiveRequestsToOnePeerAreSentTenMillisecondsApart() throws Exception {
         List<Long> requestNanos = new ArrayList<>();
         network.connect(second.id, (request, out) -> {
             if (ServerSessions.kindOf(request) != MessageKind.HELLO) {
@@ -122,18 +122,18 @@ final class StripedFetchTest extends FetchFixture {
                         packet.bytes().length > MIB ? Duration.ofMillis(50).toNanos() : 0))
                 .toList());
 
-        assertWhole(item(entry, content, 0).with(Stripes.of(PEER, List.of(second.id), content.length)));
+        assertFetchCompletes(item(entry, content, 0).with(Stripes.of(PEER, List.of(second.id), content.length)));
         assertThat(Duration.ofNanos(requestNanos.get(1) - requestNanos.get(0))).isEqualTo(Duration.ofMillis(10));
     }
 
     @Test
     @Tag("slow")
-    void peersThatDoNotAnswerTheHandshakeAreAwaitedTogether() throws Exception {
+    void handshakesWithSilentPeersTimeOutInParallel() throws Exception {
         silenceAllButTheFirstPeer();
-        long begun = scheduler.nanoTime();
+        long startNanos = scheduler.nanoTime();
 
-        assertWhole(striped(0));
-        assertThat(Duration.ofNanos(scheduler.nanoTime() - begun))
+        assertFetchCompletes(striped(0));
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - startNanos))
                 .isLessThan(FetchConfig.defaults().silenceLimit().plusSeconds(1));
         assertThat(List.of(second.id, third.id))
                 .allMatch(id -> health.condition(id) == PeerHealth.Condition.UNREACHABLE);
@@ -141,7 +141,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void aCancelledFetchEndsItsHandshakesAndBlamesNobody() throws Exception {
+    void aCancelledFetchAbortsItsHandshakesAndMarksNoPeerAsFailed() throws Exception {
         silenceAllButTheFirstPeer();
         FetchItem plain = item(entry, content, 0);
         FetchItem item = new FetchItem(entry, plain.destination(), plain.hasher(), () -> plain.offset() > 0)
@@ -154,7 +154,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void anotherWorkerCompletesAHandshakeThatIsNotPolled() throws Exception {
+    void aSecondWorkerCompletesAHandshakeThatTheFirstWorkerHasStoppedPolling() throws Exception {
         network.onAnswer(packets -> List.of(new Sent(packets.get(0).bytes(), 1_000_000)));
         PeerSessions sessions = newSessions();
         assertThat(sessions.poll(PEER, new CancellableWait(scheduler, () -> false), Duration.ZERO))
@@ -170,7 +170,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void aPolledRenewalDelaysNoOtherWorker() throws Exception {
+    void aNonBlockingSessionRenewalDoesNotDelayOtherWorkers() throws Exception {
         PeerSessions sessions = newSessions();
         CancellableWait waiting = new CancellableWait(scheduler, () -> false);
         ClientSession old = sessions.session(PEER, waiting);
@@ -195,7 +195,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void badBytesAreBlamedOnTheirSender() throws Exception {
+    void aCorruptChunkCountsOnlyAgainstThePeerThatSentIt() throws Exception {
         changeFramesOf(second, frame -> {
             frame.bytes()[frame.bytes().length - 1] ^= 1;
             return frame;
@@ -210,7 +210,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void aWrongPartialFileIsBlamedOnNobody() throws Exception {
+    void aCorruptPartialFileDoesNotCountAgainstAnyPeer() throws Exception {
         FetchItem item = item(entry, SampleFiles.content(2, content.length), 2 * MIB)
                 .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
 
@@ -220,7 +220,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void aPeerThatIsTwiceAsFastGetsTwiceAsMuch() {
+    void aPeerThatIsTwiceAsFastIsAssignedTwiceAsManyRanges() {
         Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id), 100 * MIB));
         assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0))).containsExactly(PEER, second.id);
         stripes.arrived(PEER, MIB, 200_000_000);
@@ -235,7 +235,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void aRangeGoesToThePeerThatIsNearlyDoneAndNotToOneThatHasJustBegunOrIsLate() {
+    void theNextRangeIsAssignedToThePeerThatIsExpectedToFinishFirst() {
         long rangeNanos = 100_000_000;
         Stripes stripes = Objects.requireNonNull(Stripes.of(PEER, List.of(second.id, third.id), 100 * MIB));
         assertThat(List.of(stripes.assign(MIB, 0), stripes.assign(MIB, 0), stripes.assign(MIB, 0)))
@@ -269,16 +269,16 @@ final class StripedFetchTest extends FetchFixture {
                 .toList());
     }
 
-    private FetchItem striped(int here) {
-        return item(entry, content, here).with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
+    private FetchItem striped(int presentBytes) {
+        return item(entry, content, presentBytes).with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
     }
 
-    private void assertWhole(FetchItem item) throws InterruptedException {
+    private void assertFetchCompletes(FetchItem item) throws InterruptedException {
         assertThat(fetch(item)).isInstanceOf(FetchOutcome.Received.class);
         assertThat(partialBytes(item)).isEqualTo(content);
     }
 
-    private ServingNode another(String name) {
+    private ServingNode addPeer(String name) {
         NodeId id = NodeId.of(name);
         ServingNode node = new ServingNode(id, Set.of(ME, id), ServeConfig.defaults(), scheduler);
         node.hold("large", 1, content);

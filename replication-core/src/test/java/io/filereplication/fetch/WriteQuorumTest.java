@@ -44,7 +44,7 @@ class WriteQuorumTest {
     /** Files for which every member is busy. */
     private final Set<FileToHold> waiting = new HashSet<>();
 
-    /** The failure of the members that say nothing. */
+    /** The kind of failure for a request to a member that has no scripted response. */
     private FetchException.Kind failure = FetchException.Kind.UNREACHABLE;
 
     private final List<NodeId> asked = new ArrayList<>();
@@ -113,7 +113,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aLongPutTurnsToTheNewVotersAndCountsNoFormerOne() {
+    void afterAChangeOfVotersAWaitingPutCountsOnlyTheNewVoters() {
         NodeId d = NodeId.of("d");
         NodeId e = NodeId.of("e");
         hasRound(B, manifest.round());
@@ -135,7 +135,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aPutBlamesNoVoterThatHasLeft() {
+    void theErrorOfAFailedPutDoesNotNameARemovedVoter() {
         CompletableFuture<Long> held = put(10);
 
         voters.remove(B);
@@ -149,7 +149,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void theEndOfAShortFetchIsNoticedWithinAnEighthOfItsTime() {
+    void pollingAddsAtMostAnEighthToTheDurationOfAShortFetch() {
         says.put(B, () -> HoldAnswer.fetching(1));
         CompletableFuture<Long> held = put(8 * MIB);
         time.advance(Duration.ofMillis(160));
@@ -161,7 +161,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void onlyTheHoldersOfAnExpiredAttemptNeedNoHash() {
+    void aRetriedPutLetsOnlyTheVotersThatAlreadyHeldTheFileSkipHashing() {
         hasRound(B, manifest.round());
         Need expired = need(10, 0, false);
         var unused = holders.hold(List.of(expired));
@@ -175,7 +175,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aMemberWithoutAFreePermitGetsTheRequestAgainSoon() {
+    void aRequestThatAMemberRejectsAsBusyIsRetriedSoon() {
         failure = FetchException.Kind.BUSY;
         CompletableFuture<Long> held = put(10);
 
@@ -186,14 +186,14 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aMajorityOfTheVotersIsEnough() {
+    void aPutSucceedsWhenAMajorityOfTheVotersHoldsTheFile() {
         manifest.round(4);
         hasRound(B, 4);
         assertThat(put(10)).isCompletedWithValue(4L);
     }
 
     @Test
-    void aNodeThatIsStillJoiningDoesNotBlameTheMembers() {
+    void aPutOnAJoiningNodeFailsBecauseTheNodeIsNotYetAMember() {
         voters.clear();
         assertThat(put(10))
                 .failsWithin(Duration.ZERO)
@@ -218,9 +218,11 @@ class WriteQuorumTest {
         assertThat(holders.check(blocked)).isEmpty();
     }
 
-    /** A firewall may drop only new connections. */
+    /**
+     * A member that is reported as blocked can still make progress, because a firewall may drop only new connections.
+     */
     @Test
-    void aPutThatMakesProgressIsNeitherEndedNorReported() {
+    void aPutThatMakesProgressNeitherTimesOutNorIsReportedAsStalled() {
         long[] received = {0};
         says.put(B, () -> HoldAnswer.fetching(++received[0]));
         CompletableFuture<Long> held = put(2 * MIB);
@@ -234,7 +236,7 @@ class WriteQuorumTest {
 
     /** On a slow link, the next request for a large file waits here until the small files have been sent. */
     @Test
-    void aFileWhoseRequestWaitsBehindOthersIsNeitherEndedNorReported() {
+    void aPutQueuedBehindOtherRequestsNeitherTimesOutNorIsReportedAsStalled() {
         voters.remove(C);
         says.put(B, () -> HoldAnswer.fetching(1));
         CompletableFuture<Long> large = put(2 * MIB);
@@ -255,7 +257,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aPutThatWaitsForFullDisksIsReported() {
+    void aPutThatWaitsForFullDisksIsReportedAsStalled() {
         says.put(B, () -> HoldAnswer.NO_ROOM);
         says.put(C, () -> HoldAnswer.NO_ROOM);
         CompletableFuture<Long> held = put(10);
@@ -268,7 +270,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aWaitForMoreCopiesOfARegisteredFileIsNoFailedWrite() {
+    void aWaitForExtraCopiesOfARegisteredFileIsNotReportedAsAStalledWrite() {
         CompletableFuture<Long> held = holders.hold(List.of(file(10)), 3, true);
 
         time.advance(Duration.ofSeconds(20));
@@ -278,7 +280,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aListenerGetsNoRequestAndDoesNotCount() {
+    void aListenerGetsNoHoldRequestAndDoesNotCountTowardsTheQuorum() {
         manifest.round(4);
         hasRound(LISTENER, 4);
         CompletableFuture<Long> held = put(10);
@@ -290,7 +292,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void anOfferReachesEachMemberOnceUntilItIsOver() {
+    void aFileIsOfferedOnceToEachMemberUnlessTheOfferWasWithdrawn() {
         hasRound(C, manifest.round());
         hasRound(LISTENER, manifest.round());
 
@@ -304,7 +306,7 @@ class WriteQuorumTest {
 
     /** A promise of an older round can end before the registration is applied. */
     @Test
-    void aPromiseOfAnOlderRoundDoesNotCount() {
+    void aCopyPromisedForAnEarlierRoundDoesNotCountTowardsTheQuorum() {
         manifest.round(4);
         hasRound(B, 3);
         CompletableFuture<Long> held = put(10);
@@ -340,7 +342,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aFileThatIsOnItsWayIsAskedForAgain() {
+    void aPutKeepsPollingAVoterThatIsStillFetchingTheFile() {
         long[] received = {0};
         says.put(B, () -> HoldAnswer.fetching(received[0]++));
         CompletableFuture<Long> held = put(2 * MIB);
@@ -351,9 +353,12 @@ class WriteQuorumTest {
         assertThat(held).isCompleted();
     }
 
-    /** A voter fetches only a few larger files at a time. On a slow link, the others of a tree wait for long. */
+    /**
+     * A voter fetches only a few large files at a time, so on a slow link the other files of a directory tree wait for
+     * a long time.
+     */
     @Test
-    void aFileWaitsAsLongAsTheVoterGetsOnWithOthers() {
+    void aQueuedFileDoesNotTimeOutWhileTheVoterMakesProgressOnOtherFiles() {
         voters.remove(C);
         long[] received = {0};
         says.put(B, () -> HoldAnswer.fetching(received[0]++));
@@ -375,7 +380,7 @@ class WriteQuorumTest {
         assertThat(put(3 * MIB)).isNotDone();
     }
 
-    /** The response to a request can be late on a full link. */
+    /** A response can time out on a saturated link. */
     @Test
     void aLostResponseFailsNoFileWhileTheVoterMakesProgress() {
         voters.remove(C);
@@ -397,7 +402,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aFileWaitsAsLongAsTheVoterReceivesTheFilesOfOtherOrigins() {
+    void aQueuedFileDoesNotTimeOutWhileTheVoterReceivesFilesFromOtherOrigins() {
         long[] received = {0};
         says.put(B, () -> HoldAnswer.queued(received[0]++));
         CompletableFuture<Long> held = put(2 * MIB);
@@ -411,7 +416,7 @@ class WriteQuorumTest {
 
     /** The voter cannot reach this node, and other origins keep its queue full. */
     @Test
-    void aFileThatFailsInEachOfItsTurnsDoesNotWaitForEver() {
+    void aPutTimesOutIfTheVoterRepeatedlyStartsTheFetchWithoutReceivingAByte() {
         long[] received = {0};
         says.put(B, () -> HoldAnswer.queued(received[0]++));
         CompletableFuture<Long> held = put(2 * MIB);
@@ -440,7 +445,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void failsAtOnceIfTooFewVotersWantTheFile() {
+    void aPutFailsAtOnceIfTheFiltersOfTooManyVotersExcludeTheFile() {
         says.put(B, () -> HoldAnswer.NOT_WANTED);
         says.put(C, () -> HoldAnswer.NOT_WANTED);
         assertThat(put(10))
@@ -454,7 +459,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aVoterThatHadNoTimeToReplyIsNotBlamed() {
+    void theErrorOfAFailedPutDoesNotNameAVoterThatHadNoTimeToReply() {
         says.put(B, () -> HoldAnswer.NOT_WANTED);
         says.put(C, () -> HoldAnswer.NOT_WANTED);
         CompletableFuture<Long> held = holders.hold(List.of(file(10)), 3, true);
@@ -469,7 +474,7 @@ class WriteQuorumTest {
 
     /** A node that has lost log entries sends the same reply as an overloaded one. */
     @Test
-    void aBusyVoterMayBeCatchingUp() {
+    void theErrorOfAFailedPutSaysThatABusyVoterMayBeCatchingUp() {
         says.put(B, () -> HoldAnswer.BUSY);
         CompletableFuture<Long> held = put(10);
         time.advance(TIMEOUT.multipliedBy(2));
@@ -480,7 +485,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void failsWhenTooFewVotersHaveMadeProgressForLong() {
+    void aPutFailsIfTooFewVotersMakeProgressWithinTheTimeout() {
         CompletableFuture<Long> held = put(10);
         time.advance(TIMEOUT.dividedBy(2));
         assertThat(held).isNotDone();
@@ -494,7 +499,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void anotherNumberOfCopiesCanBeAskedFor() {
+    void aCallerCanRequireFewerOrMoreCopiesThanAMajority() {
         assertThat(holders.hold(List.of(file(10)), 1, true)).isCompleted();
         assertThat(asked).isEmpty();
         hasRound(B, manifest.round());
@@ -507,7 +512,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aSinglePutDoesNotWaitBehindATreeOrALargeChange() {
+    void aSinglePutDoesNotWaitBehindBulkPuts() {
         hasRound(B, manifest.round());
         List<CompletableFuture<Long>> bulk = new ArrayList<>();
         for (int i = 0; i < 3_000; i++) {
@@ -523,7 +528,7 @@ class WriteQuorumTest {
 
     /** Two requests in flight can overtake each other, and the member would then want other files than its relay has. */
     @Test
-    void aVoterWithABacklogGetsOneRequestOfATreeAtATime() {
+    void aVoterWithABacklogGetsOneBulkRequestAtATime() {
         voters.remove(C);
         int[] inFlight = {0};
         int[] most = {0};
@@ -541,7 +546,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aBatchIsAnsweredAfterTheWholeResponseThatGivesANeedItsQuorum() {
+    void aBatchStopsWaitingAfterTheFirstResponseThatGivesOneOfItsPutsAQuorum() {
         hasRound(B, manifest.round());
         hasRound(C, manifest.round());
         waiting.add(file(20));
@@ -557,7 +562,7 @@ class WriteQuorumTest {
     }
 
     @Test
-    void aBatchWithoutAQuorumIsAnsweredWhenEachMemberHasRespondedOrFailed() {
+    void aBatchWithoutAQuorumStopsWaitingWhenEachMemberHasRespondedOrFailed() {
         says.put(B, () -> HoldAnswer.NO_ROOM);
         CompletableFuture<Integer> requests =
                 holders.hold(List.of(need(10, 0, false))).thenApply(answered -> asked.size());

@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 class AnnouncementsTest {
     private static final NodeId SELF = NodeId.of("n1");
 
-    private final List<String> heard = new ArrayList<>();
+    private final List<String> events = new ArrayList<>();
     private final Queue<Runnable> eventThread = new ArrayDeque<>();
     private final List<String> switches = new ArrayList<>();
     private Runnable duringFileEvent = () -> {};
@@ -29,50 +29,50 @@ class AnnouncementsTest {
             new FileEvents() {
                 @Override
                 public void onPublished(FileEntry entry) {
-                    heard.add(entry.path().value());
+                    events.add(entry.path().value());
                     duringFileEvent.run();
                 }
 
                 @Override
                 public void onSwitched(List<FileEntry> published, List<FileEntry> removed) {
-                    switches.add(published.size() + " files after " + heard.size() + " events");
+                    switches.add(published.size() + " files after " + events.size() + " events");
                 }
 
                 @Override
                 public void onMissed(long count) {
-                    heard.add("missed " + count);
+                    events.add("missed " + count);
                 }
             },
             eventThread::add,
             NodeLog.of(SELF, null, () -> 0));
 
     @Test
-    void anApplicationThatWasTooSlowHearsHowManyEventsItHasMissed() {
+    void aSlowApplicationIsToldHowManyEventsItHasMissed() {
         for (int i = 0; i < FileEvents.MOST_WAITING + 3; i++) {
             publish("file" + i);
         }
         assertThat(eventThread).hasSize(1);
         eventThread.remove().run();
 
-        assertThat(heard).hasSize(FileEvents.MOST_WAITING + 1).endsWith("missed 3");
+        assertThat(events).hasSize(FileEvents.MOST_WAITING + 1).endsWith("missed 3");
         publish("next");
         eventThread.remove().run();
-        assertThat(heard).endsWith("missed 3", "next");
+        assertThat(events).endsWith("missed 3", "next");
     }
 
     @Test
-    void nothingIsToldAfterClosing() {
+    void noEventIsDeliveredAfterClose() {
         publish("waits");
         announcements.close();
         publish("too late");
 
         eventThread.forEach(Runnable::run);
 
-        assertThat(heard).isEmpty();
+        assertThat(events).isEmpty();
     }
 
     @Test
-    void theEventsOfSingleFilesTakeNoSpaceFromSwitches() {
+    void perFileEventsDoNotCountAgainstTheCapacityOfTheEventQueue() {
         for (int i = 0; i < FileEvents.MOST_WAITING; i++) {
             publish("file" + i);
         }
@@ -82,21 +82,21 @@ class AnnouncementsTest {
     }
 
     @Test
-    void theQueueCountsFilesAndNeverSplitsASwitch() {
+    void theEventQueueIsLimitedByFileCountAndDeliversOrDropsAChangeAsAWhole() {
         publish("first");
         publish(FileEvents.MOST_WAITING + 1);
         publish(5);
         eventThread.remove().run();
 
         assertThat(switches).containsExactly("1 files after 1 events", "65537 files after 65538 events");
-        assertThat(heard).endsWith("missed 5");
+        assertThat(events).endsWith("missed 5");
         publish(5);
         eventThread.remove().run();
         assertThat(switches).hasSize(3);
     }
 
     @Test
-    void aCallbackThatThrowsDoesNotCostTheRestOfItsSwitch() {
+    void theRemainingEventsOfAChangeAreDeliveredAfterACallbackThrows() {
         duringFileEvent = () -> {
             throw new IllegalStateException("a bug of the application");
         };
@@ -107,12 +107,12 @@ class AnnouncementsTest {
     }
 
     @Test
-    void closingEndsTheEventsOfASwitch() {
+    void closingDuringACallbackDropsTheRemainingEventsOfTheChange() {
         duringFileEvent = announcements::close;
         publish(2);
         eventThread.remove().run();
 
-        assertThat(heard).hasSize(1);
+        assertThat(events).hasSize(1);
         assertThat(switches).isEmpty();
     }
 

@@ -27,8 +27,8 @@ final class FakeManifest extends MapManifest {
     private final Map<Lsn, FileEntry> history = new LinkedHashMap<>();
     private @Nullable ManifestListener listener;
 
-    void listener(ManifestListener hears) {
-        listener = hears;
+    void listener(ManifestListener newListener) {
+        listener = newListener;
     }
 
     /** Registers {@code content} at the next index and announces it. */
@@ -86,7 +86,10 @@ final class FakeManifest extends MapManifest {
         return entries;
     }
 
-    /** Shows this change to readers. The listener hears of it when the result runs. Adds the new entries to {@code entries}. */
+    /**
+     * Makes a change visible to readers of the manifest, and adds its new entries to {@code entries}. Returns a task
+     * that notifies the listener.
+     */
     Runnable show(List<String> puts, byte[] content, NodeId origin, List<FilePath> deletes, List<FileEntry> entries) {
         midChange(true);
         long index = appliedIndex() + 1;

@@ -67,7 +67,7 @@ class GoodBytesTest {
     }
 
     private void holdNewFile(int size, Instant putAt) {
-        publish(FilePath.of("first"), 1); // no file that was held has the log index 0
+        publish(FilePath.of("first"), 1); // uses up log index 0, which a held file never has in a real log
         content = new byte[size];
         node.fetcher.has(A, content);
         assertThat(hold(putAt(putAt))).isEqualTo(State.HELD);
@@ -89,7 +89,7 @@ class GoodBytesTest {
         return request(file).state();
     }
 
-    /** The origin is lost after the commit. */
+    /** Commits the file while its origin can no longer send it, and checks that this node publishes intact bytes. */
     private void assertSurvivesTheOrigin() {
         node.fetcher.lose(A, content);
         FileEntry entry = node.manifest.get(PATH) == null
@@ -108,7 +108,7 @@ class GoodBytesTest {
         LARGE + ", false, true",
         LARGE + ", false, false"
     })
-    void aHolderFetchesInPlaceOfADamagedCopy(int size, boolean isSamePath, boolean isDeleted) {
+    void aHoldRequestFetchesTheFileIfTheLocalCopyIsDamaged(int size, boolean isSamePath, boolean isDeleted) {
         damage(isSamePath ? PATH : OTHER, size, isDeleted);
 
         assertThat(hold(file())).isEqualTo(State.HELD);
@@ -118,7 +118,7 @@ class GoodBytesTest {
 
     @ParameterizedTest
     @CsvSource({"true, true", "true, false", "false, true", "false, false"})
-    void aHolderFetchesNothingIfItsCopyIsIntact(boolean isSamePath, boolean isDeleted) {
+    void aHoldRequestFetchesNothingIfTheLocalCopyIsIntact(boolean isSamePath, boolean isDeleted) {
         FilePath path = isSamePath ? PATH : OTHER;
         publish(path, LARGE);
         if (isDeleted) {
@@ -133,7 +133,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aHolderFetchesInPlaceOfAnUnreadableCopy() {
+    void aHoldRequestFetchesTheFileIfTheLocalCopyIsUnreadable() {
         publish(PATH, LARGE);
         node.files.disk.failReads(PATH.value()::equals);
 
@@ -144,7 +144,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aMoveTrustsARegisteredFileAtOnce() {
+    void aMoveReusesARegisteredFileWithoutHashingIt() {
         publish(OTHER, LARGE);
 
         assertThat(request(file().trusting()).state()).isEqualTo(State.HELD);
@@ -152,7 +152,7 @@ class GoodBytesTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aMoveTrustsNoDeletedFile(boolean isSamePath) {
+    void aMoveDoesNotReuseTheDamagedCopyOfADeletedFile(boolean isSamePath) {
         damage(isSamePath ? PATH : OTHER, LARGE, true);
 
         assertThat(hold(file().trusting())).isEqualTo(State.HELD);
@@ -160,9 +160,9 @@ class GoodBytesTest {
         assertSurvivesTheOrigin();
     }
 
-    /** A put that had to wait for a hash in each round might never end, so its origin lets the holders trust the file from then on. */
+    /** A put might never finish if its file were hashed again in each round, so its retries set the trust flag. */
     @Test
-    void oneHashServesAllRoundsOfAPutButNotTheNextPut() {
+    void aRetryOfAPutSkipsHashingButANewPutHashesTheFileAgain() {
         publish(PATH, LARGE);
         hold(file());
         node.manifest.round(9);
@@ -175,7 +175,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aHashServesNoMemberThatRequestsTheFileAfterwards() {
+    void aFileIsHashedAgainWhenAnotherMemberRequestsAHoldOfIt() {
         publish(PATH, LARGE);
         request(file());
         node.run();
@@ -184,7 +184,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aHashThatEndsAfterTheRegistrationOrLongAgoServesNoPut() {
+    void aFileIsHashedAgainIfItsLastHashEndedAfterTheRegistrationOrHasExpired() {
         publish(PATH, LARGE);
         request(file());
         node.manifest.registerAgain(PATH, Attributes.NONE);
@@ -196,7 +196,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aRequestThatArrivesAfterItsRegistrationDoesNotSpareTheNextPutItsHash() {
+    void aHoldRequestThatArrivesAfterTheCommitDoesNotLetTheNextPutSkipHashing() {
         publish(PATH, LARGE);
         request(file());
         node.manifest.registerAgain(PATH, Attributes.NONE);
@@ -236,7 +236,7 @@ class GoodBytesTest {
         LARGE + ", IN_A_CHANGE",
         LARGE + ", IN_A_SNAPSHOT"
     })
-    void aMemberThatALaterPutDoesNotAskHashesTheBytesOfAFailedPut(int size, Commit how) {
+    void bytesLeftByAFailedPutAreVerifiedBeforeALaterCommitPublishesThem(int size, Commit how) {
         holdNewFile(size, EARLIER);
         damageKeptFile();
 
@@ -247,7 +247,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void thePutOfAnotherOriginInTheSameMillisecondIsAnotherPut() {
+    void aHeldFileIsVerifiedAgainForAPutWithTheSameTimestampFromAnotherOrigin() {
         holdNewFile(SMALL, FakeManifest.CREATED);
         damageKeptFile();
 
@@ -258,7 +258,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aRestoreHasTheOriginAndTheTimeOfItsPutButNotItsHash() {
+    void aRestoredFileIsVerifiedAgainAlthoughItHasTheOriginAndTimestampOfItsPut() {
         holdNewFile(SMALL, FakeManifest.CREATED);
         commit(Commit.ALONE);
         node.manifest.delete(PATH);
@@ -273,7 +273,7 @@ class GoodBytesTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aRestoreGetsItsOwnHashIfASnapshotHidesThePutAndTheDelete(boolean hidesRestore) {
+    void aRestoredFileIsVerifiedAgainIfASnapshotSkippedItsPutAndDelete(boolean hidesRestore) {
         holdNewFile(SMALL, FakeManifest.CREATED);
         damageKeptFile();
         if (!hidesRestore) {
@@ -288,7 +288,7 @@ class GoodBytesTest {
 
     @ParameterizedTest
     @ValueSource(ints = {SMALL, LARGE})
-    void aHolderReadsNothingForAnotherRoundOrForTheCommitOfThePut(int size) {
+    void aHeldFileIsNotReadAgainWhenItsPutIsRetriedOrCommitted(int size) {
         holdNewFile(size, FakeManifest.CREATED);
         node.files.disk.failReads(name -> name.contains("kept/"));
         node.manifest.round(9);
@@ -298,14 +298,14 @@ class GoodBytesTest {
     }
 
     @Test
-    void theIntactBytesOfAnOlderBuildsPutAreNotFetchedAgain() {
+    void intactBytesHeldForAPutFromAnOlderReleaseAreNotFetchedAgain() {
         holdNewFile(LARGE, Instant.EPOCH);
 
         assertSurvivesTheOrigin();
     }
 
     @Test
-    void aMoveTrustsNoBytesOfAFailedPut() {
+    void aMoveDoesNotReuseDamagedBytesLeftByAFailedPut() {
         holdNewFile(LARGE, EARLIER);
         damageKeptFile();
 
@@ -315,7 +315,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void theHashForAnAbandonedPutDoesNotCountForTheNextOne() {
+    void aFileHashedForAnAbandonedPutIsHashedAgainForTheNextPut() {
         publish(PATH, LARGE);
         request(putAt(EARLIER));
         node.run();
@@ -324,7 +324,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aPutThatArrivesDuringTheHoldOfAnotherGetsTheNextHash() {
+    void putsThatArriveDuringTheFetchForAnIdenticalPutShareOneNewVerification() {
         damage(PATH, LARGE, true);
         List<FileToHold> late = List.of(putAt(FakeManifest.CREATED), putAt(FakeManifest.CREATED.plusMillis(1)));
         List<HoldAnswer> meanwhile = new ArrayList<>();
@@ -346,7 +346,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aPutGetsItsPromiseWhileEqualPutsKeepArriving() {
+    void aHoldRequestSucceedsEvenIfIdenticalPutsKeepArriving() {
         publish(PATH, LARGE);
         request(putAt(EARLIER));
         node.run();
@@ -357,7 +357,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void theCommitOfAnEqualPutLeavesAPutItsHash() {
+    void theCommitOfAnIdenticalPutDoesNotForceAWaitingPutToHashAgain() {
         publish(PATH, LARGE);
         FileToHold later = putAt(FakeManifest.CREATED.plusMillis(1));
         request(later);
@@ -368,10 +368,13 @@ class GoodBytesTest {
         assertThat(request(later).state()).isEqualTo(State.HELD);
     }
 
-    /** Otherwise the origin would see no progress during the whole hash, and would give the member up. */
+    /**
+     * Without a growing byte count, the origin would see no progress during the hash, and would time out on this
+     * member.
+     */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void theProgressOfALatePutContinuesThatOfTheEarlierWork(boolean isPullOfRegisteredFile) {
+    void theProgressReportedToAPutIncludesTheBytesOfAFetchThatWasAlreadyRunning(boolean isPullOfRegisteredFile) {
         content = new byte[LARGE];
         node.fetcher.has(A, content);
         FileToHold late = putAt(FakeManifest.CREATED.plusMillis(1));
@@ -388,9 +391,12 @@ class GoodBytesTest {
         assertThat(request(late)).as("before its own hash has read a byte").isEqualTo(HoldAnswer.fetching(LARGE));
     }
 
-    /** Otherwise a writer that keeps changing attributes could keep a change of many files from ever being published. */
+    /**
+     * If new attributes forced a new hash, frequent attribute updates could keep a change of many files from ever being
+     * published.
+     */
     @Test
-    void aChangeOfAttributesDoesNotHoldBackAFileThatWaitsForItsSwitch() {
+    void anAttributeUpdateDoesNotDelayThePublicationOfAHeldFile() {
         holdNewFile(SMALL, FakeManifest.CREATED);
         node.files.disk.failReads(name -> name.startsWith(".filereplication/kept/") && !name.endsWith("/"));
         commit(Commit.ALONE);
@@ -402,7 +408,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aHashDoesNotCountForAPutThatIsCommittedWhileItRuns() {
+    void aFileIsHashedAgainIfAnotherPutOfItIsCommittedDuringTheHash() {
         holdNewFile(LARGE, EARLIER);
         request(putAt(EARLIER.minusMillis(1)));
         AtomicInteger hashes = new AtomicInteger();
@@ -420,7 +426,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void equalPutsOfOneMillisecondShareTheirHash() {
+    void identicalPutsWithTheSameTimestampShareOneVerification() {
         publish(PATH, LARGE);
         List<FileToHold> puts = List.of(putAt(EARLIER), putAt(EARLIER));
         node.puller.hold(A, puts);
@@ -430,7 +436,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void theHashOfThePublishedFileDoesNotCountForASecondCopy() {
+    void anIntactPublishedFileDoesNotHideDamageInASecondLocalCopy() {
         publish(PATH, SMALL);
         node.files.put(PATH, content);
         damageKeptFile();
@@ -443,7 +449,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void twoEqualPutsThatPollInTurnsBothGetTheirPromise() {
+    void theHoldRequestsOfTwoIdenticalPutsBothSucceedWhenTheyAlternate() {
         publish(PATH, LARGE);
         request(putAt(EARLIER));
         node.run();
@@ -455,7 +461,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aViewOfADeletedVersionTakesNoBytesOfAFailedPut() {
+    void aViewOfADeletedVersionDoesNotUseUnverifiedBytesLeftByAFailedPut() {
         holdNewFile(SMALL, EARLIER);
         node.puller.pause();
         FileEntry entry = commit(Commit.ALONE);
@@ -467,7 +473,7 @@ class GoodBytesTest {
         }
     }
 
-    /** Otherwise the put would give up a member that hashes a huge file. */
+    /** If hashing did not count as progress, a put would time out on a member that hashes a huge file. */
     @Test
     void hashedBytesCountAsProgress() {
         damage(OTHER, LARGE, true);
@@ -481,7 +487,7 @@ class GoodBytesTest {
 
     @ParameterizedTest
     @CsvSource({SMALL + ", true", LARGE + ", true", LARGE + ", false"})
-    void aMemberThatHeldNothingPublishesNoDamagedDeletedFile(int size, boolean isSamePath) {
+    void aDamagedDeletedCopyIsNotPublishedWhenItsContentIsRegisteredAgain(int size, boolean isSamePath) {
         damage(isSamePath ? PATH : OTHER, size, true);
 
         FileEntry entry = node.manifest.register(PATH, content, A);
@@ -495,7 +501,7 @@ class GoodBytesTest {
 
     @ParameterizedTest
     @CsvSource({SMALL + ", true", SMALL + ", false", LARGE + ", true", LARGE + ", false"})
-    void theOriginPublishesTheBytesOfItsPut(int size, boolean isDeleted) {
+    void theOriginPublishesTheBytesOfItsPutInsteadOfItsDamagedOlderCopy(int size, boolean isDeleted) {
         damage(PATH, size, isDeleted);
         node.fetcher.lose(A, content);
 
@@ -505,7 +511,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aPutReplacesAKeptCopyThatWasIntactAtItsLastHash() {
+    void aPutReplacesAKeptCopyThatWasDamagedAfterItsLastVerification() {
         publish(PATH, SMALL);
         node.manifest.delete(PATH);
         node.run();

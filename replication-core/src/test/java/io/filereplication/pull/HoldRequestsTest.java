@@ -39,7 +39,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void theFileIsHereWhenItsRegistrationComes() {
+    void aHeldFileIsPublishedOnRegistrationWithoutASecondFetch() {
         node.fetcher.has(A, SMALL);
         node.manifest.round(7);
         assertThat(hold(SMALL)).isEqualTo(HoldAnswer.held(7, SMALL.length));
@@ -63,7 +63,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void itIsKeptUntilTheRoundIsOver() throws Exception {
+    void aHeldFileIsNotGarbageCollectedUntilItsRoundEnds() throws Exception {
         node.fetcher.has(A, SMALL);
         node.manifest.round(7);
         hold(SMALL);
@@ -95,15 +95,17 @@ class HoldRequestsTest {
     }
 
     @Test
-    void aBatchIsHeldWithOneRequestOnAFastLink() {
+    void oneHoldRequestIsEnoughForABatchThatArrivesQuickly() {
         assertThat(node.puller.hold(A, batch(node, 5)))
                 .extracting(HoldAnswer::state)
                 .containsOnly(State.HELD);
     }
 
-    /** The transport gives up a response that is silent for seconds. */
+    /**
+     * The response must not wait for the whole batch, because the transport times out after a few seconds of silence.
+     */
     @Test
-    void aRequestIsAnsweredWhileItsBatchArrivesAndASinglePutPassesTheBatch() {
+    void theFetchOfABatchBlocksNeitherPollsNorASinglePut() {
         List<FileToHold> batch = batch(node, 5);
         node.fetcher.has(A, SMALL);
         List<HoldAnswer> meanwhile = new ArrayList<>();
@@ -123,16 +125,19 @@ class HoldRequestsTest {
     }
 
     @Test
-    void theAskerHearsThatABatchHasNoRoom() {
+    void aHoldRequestForABatchReportsAFullDisk() {
         try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(8 << 20)).started()) {
             full.files.fill();
             assertThat(full.puller.hold(A, batch(full, 2))).containsOnly(HoldAnswer.NO_ROOM);
         }
     }
 
-    /** A slow voter collects the files of puts that had their quorum without it. Then another voter fails, and a put needs the slow one. */
+    /**
+     * A slow voter has a backlog of files whose puts reached their quorum without it. Then another voter fails, and a
+     * new put depends on the slow voter.
+     */
     @Test
-    void aFileThatAPutStillWaitsForComesBeforeOlderOnes() {
+    void aFileThatAPutStillWaitsForIsFetchedBeforeOlderQueuedFiles() {
         try (OneNode slow = new OneNode(settings -> settings.workers(1)).started()) {
             List<FileToHold> large = new ArrayList<>();
             for (int i = 0; i < 4; i++) {
@@ -165,9 +170,12 @@ class HoldRequestsTest {
         }
     }
 
-    /** Otherwise the put would take the bytes of other files for progress, and wait as long as the queue is never empty. */
+    /**
+     * If the failure were not reported, the put would count the bytes of other files as progress, and wait for as long
+     * as the voter is busy.
+     */
     @Test
-    void theAskerHearsOfATurnThatFailedBetweenTwoRequests() {
+    void aFetchThatFailedBetweenTwoPollsIsReportedAsStartedWithoutProgress() {
         try (OneNode busy = new OneNode(settings -> settings.workers(1)).started()) {
             List<FileToHold> failing = List.of(file(new byte[2 << 20]));
             busy.puller.hold(A, failing);
@@ -181,7 +189,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void theAskerHearsThatALargeFileHasNoRoomUntilItHas() {
+    void aHoldRequestForALargeFileReportsAFullDiskUntilSpaceIsFreed() {
         try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(8 << 20)).started()) {
             List<FileToHold> large = List.of(file(LARGE));
             full.fetcher.has(A, LARGE);
@@ -200,7 +208,7 @@ class HoldRequestsTest {
 
     /** The put does not wait for this node, so the file is registered during the fetch. */
     @Test
-    void aFileThatIsRegisteredMeanwhileIsPublishedAtOnce() {
+    void aFileThatIsRegisteredDuringItsFetchIsPublishedWhenTheFetchEnds() {
         node.fetcher.has(A, LARGE);
         FileEntry[] entry = new FileEntry[1];
         node.fetcher.hook = () -> {
@@ -217,7 +225,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void aRegistrationTakesOverTheRunningHoldAndDoesNotRaceIt() {
+    void aRegistrationReusesTheRunningFetchOfAHoldRequestInsteadOfStartingAnother() {
         node.fetcher.has(A, LARGE);
         node.fetcher.hook = () -> {
             node.fetcher.hook = () -> {};
@@ -233,7 +241,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void aPutThatBringsTheOnlyCopyEndsThePauseOfItsPull() {
+    void aMissingFileIsPublishedWithoutWaitingForItsRetryWhenAPutSuppliesIt() {
         node.candidates.remove(A);
         FileEntry entry = node.manifest.register(PATH, SMALL, A);
         node.advance(Duration.ofHours(1));
@@ -245,7 +253,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void aRunningHoldDoesNotServeAPutThatTheFilterExcludes() {
+    void aPutThatTheFilterExcludesIsDeclinedEvenWhileTheSameContentIsBeingFetched() {
         try (OneNode picky = new OneNode(settings -> settings.filter((path, other) -> other.equals(Attributes.NONE)))) {
             picky.started().fetcher.has(A, LARGE);
             picky.puller.hold(A, List.of(file(LARGE)));
@@ -258,7 +266,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void aHoldIsNoMissingFile() {
+    void aFileFetchedForAHoldRequestDoesNotCountAsMissing() {
         node.fetcher.has(A, LARGE);
         hold(LARGE);
 
@@ -267,14 +275,14 @@ class HoldRequestsTest {
     }
 
     @Test
-    void whatTheFilterLeavesOutIsNotHeld() {
+    void aHoldRequestIsDeclinedIfTheFilterExcludesTheFile() {
         try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
             assertThat(picky.puller.hold(A, List.of(file(SMALL)))).containsExactly(HoldAnswer.NOT_WANTED);
         }
     }
 
     @Test
-    void theOriginOfTheRegisteredContentHoldsItDespiteItsFilter() {
+    void theOriginOfAFileAcceptsAHoldRequestForItDespiteItsFilter() {
         try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
             picky.files.put(PATH, SMALL);
             picky.manifest.register(PATH, SMALL, OneNode.SELF);
@@ -287,7 +295,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void nothingIsPromisedBeforeTheOwnSessionIsOpen() {
+    void holdRequestsGetABusyReplyUntilTheWriterSessionIsOpen() {
         try (OneNode starting = new OneNode()) {
             starting.fetcher.has(A, SMALL);
             starting.puller.start();

@@ -17,7 +17,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** The apply thread never waits for the owner, so the manifest may be ahead of the owner's state. Readers must not notice. */
+/**
+ * The apply thread never waits for the puller's event loop, the {@link Owner}, so the manifest may be ahead of the
+ * puller's state. The puller's results must be correct nevertheless.
+ */
 class LaggingOwnerTest {
     private static final byte[] OLD = content("old");
     private static final byte[] NEW = content("new");
@@ -38,7 +41,7 @@ class LaggingOwnerTest {
     }
 
     @Test
-    void theIndexStaysBelowARegistrationThatTheOwnerHasNotSeen() {
+    void theCaughtUpIndexStaysBelowARegistrationThatThePullerHasNotProcessed() {
         long before = node.manifest.appliedIndex();
         FileEntry entry = node.manifest.register(PATH, NEW, A);
         assertThat(node.puller.caughtUpIndex()).isEqualTo(before);
@@ -48,7 +51,7 @@ class LaggingOwnerTest {
     }
 
     @Test
-    void aSnapshotEndsTheReadinessAtOnce() {
+    void anInstalledSnapshotMakesTheNodeNotReadyAtOnce() {
         long before = node.manifest.appliedIndex();
         node.manifest.install(20, List.of(FakeManifest.entry(PATH, NEW, A, new Lsn(10, 0))));
 
@@ -60,7 +63,7 @@ class LaggingOwnerTest {
     }
 
     @Test
-    void aVersionThatWasReplacedBeforeItsEventIsNeverFetched() {
+    void aVersionThatIsReplacedBeforeThePullerProcessesItIsNeverFetched() {
         node.fetcher.asked.clear();
         node.manifest.register(PATH, OLD, A);
         FileEntry entry = node.manifest.register(PATH, NEW, A);
@@ -71,21 +74,22 @@ class LaggingOwnerTest {
     }
 
     @Test
-    void aChangeEndsAlthoughTheFilterExcludedOneOfItsFilesBeforeItsEvent() {
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, other) -> other.equals(Attributes.NONE)))) {
-            picky.fetcher.has(A, NEW);
-            picky.started().scheduler.neverRunOnCaller();
-            List<FileEntry> change = picky.manifest.change(List.of("a", "b"), NEW, A, List.of());
-            picky.manifest.registerAgain(FilePath.of("a"), Attributes.of(Map.of("tier", "cold")));
-            picky.run();
+    void aChangeIsPublishedEvenIfOneOfItsFilesIsExcludedBeforeThePullerProcessesIt() {
+        try (OneNode filteredNode =
+                new OneNode(settings -> settings.filter((path, other) -> other.equals(Attributes.NONE)))) {
+            filteredNode.fetcher.has(A, NEW);
+            filteredNode.started().scheduler.neverRunOnCaller();
+            List<FileEntry> change = filteredNode.manifest.change(List.of("a", "b"), NEW, A, List.of());
+            filteredNode.manifest.registerAgain(FilePath.of("a"), Attributes.of(Map.of("tier", "cold")));
+            filteredNode.run();
 
-            picky.assertHere(change.get(1));
-            assertThat(picky.puller.caughtUpIndex()).isEqualTo(picky.manifest.appliedIndex());
+            filteredNode.assertHere(change.get(1));
+            assertThat(filteredNode.puller.caughtUpIndex()).isEqualTo(filteredNode.manifest.appliedIndex());
         }
     }
 
     @Test
-    void aPutEndsAlthoughARemovalExaminedItsPathWhenItBeganToWait() {
+    void aPutCompletesEvenIfAnEarlierDeleteOfItsPathIsBeingProcessed() {
         node.manifest.register(PATH, OLD, A);
         node.run();
         node.manifest.delete(FilePath.of("first"));
@@ -99,7 +103,7 @@ class LaggingOwnerTest {
     }
 
     @Test
-    void theIndexOfAClosedPullerIgnoresLaterChanges() {
+    void theCaughtUpIndexDoesNotAdvanceAfterClose() {
         long before = node.manifest.appliedIndex();
         node.manifest.register(PATH, NEW, A);
         node.puller.close();

@@ -86,14 +86,14 @@ final class OneNode implements AutoCloseable {
         return Instant.ofEpochMilli(begunMillis + scheduler.nanoTime() / 1_000_000);
     }
 
-    /** Ends this process. The next one has the same disk and has applied the same log entries. */
+    /** Simulates a restart. The returned node has the same disk and has applied the same log entries. */
     OneNode restarted(UnaryOperator<PullerConfig.Builder> settings) {
         OneNode next = beforeReplay(settings);
         next.manifest.install(manifest.appliedIndex(), manifest.all());
         return next;
     }
 
-    /** Ends this process. The next one has the same disk and has applied no log entry yet. */
+    /** Simulates a restart. The returned node has the same disk and has applied no log entry yet. */
     OneNode beforeReplay(UnaryOperator<PullerConfig.Builder> settings) {
         close();
         OneNode next = new OneNode(settings, files.disk.kill());
@@ -133,7 +133,7 @@ final class OneNode implements AutoCloseable {
         scheduler.advance(duration);
     }
 
-    /** Runs {@code action} once, just before the first step of the disk that begins with {@code step}. */
+    /** Runs {@code action} once, just before the first disk operation whose description starts with {@code step}. */
     void before(String step, Runnable action) {
         AtomicBoolean isDue = new AtomicBoolean(true);
         files.disk.failWhen(StorageException.Kind.FAILED, next -> {

@@ -29,7 +29,10 @@ import java.util.UUID;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A puller that a program opens, with a fetcher that passes streams to {@code FetchItem.receive}. */
+/**
+ * Tests a puller that an application creates with {@code Puller.open} and its own fetcher, which passes streams to
+ * {@code FetchItem.receive}.
+ */
 class OwnPullerTest {
     private static final int MIB = PrefixDigests.CHUNK_BYTES;
 
@@ -84,7 +87,7 @@ class OwnPullerTest {
     }
 
     @Test
-    void aWrongBeginningFromOnePeerIsNotBlamedOnThePeerThatContinuesIt() throws Exception {
+    void aCorruptPrefixFromOnePeerDoesNotCountAgainstThePeerThatResumesTheFetch() throws Exception {
         sent.put(A, new byte[MIB + 50]);
         sent.put(B, content);
 
@@ -121,7 +124,7 @@ class OwnPullerTest {
     }
 
     @Test
-    void aDeletedFileIsCollectedAlthoughTheManifestEndsNoRound() throws Exception {
+    void aDeletedFileIsGarbageCollectedWithAManifestThatDoesNotSupportRounds() throws Exception {
         sent.put(A, content);
 
         try (Puller puller = pull()) {
@@ -135,7 +138,7 @@ class OwnPullerTest {
     }
 
     @Test
-    void aDirectoryHasOnePullerOfOneGroup() throws Exception {
+    void openingFailsIfTheDirectoryIsInUseOrTheGroupIsMissingOrDifferent() throws Exception {
         try (Puller first = open(config())) {
             assertThatThrownBy(() -> open(config())).isInstanceOf(StorageException.class);
         }

@@ -42,9 +42,9 @@ class PendingChangesTest {
     }
 
     @Test
-    void outputThatIsCompactedBeforeItArrivesIsNeverSeen() {
-        Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(file -> false, here::contains);
+    void aFileThatALaterChangeDeletesBeforeItArrivesIsNeverPublished() {
+        Set<FileEntry> localFiles = new HashSet<>();
+        PendingChanges changes = new PendingChanges(file -> false, localFiles::contains);
         FileEntry c = file("c", "rows of a and b", 1);
         FileEntry d = file("d", "rows of c", 2);
         changes.changed(
@@ -53,7 +53,7 @@ class PendingChangesTest {
         assertThat(changes.next()).isNull();
         assertThat(changes.awaits(c)).isTrue();
 
-        here.add(d);
+        localFiles.add(d);
         changes.arrived(d);
         State next = changes.next();
         assertThat(next).isNotNull();
@@ -62,11 +62,11 @@ class PendingChangesTest {
         assertThat(changes.size()).isZero();
     }
 
-    /** One file is slow, and each change rewrites another one. */
+    /** One file of the first change arrives late, while 999 later changes rewrite its other file. */
     @Test
-    void changesThatWaitAreOneStepHoweverManyTheyAre() {
-        Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(file -> false, here::contains);
+    void allChangesThatWaitBehindAnIncompleteChangeAreMergedIntoOne() {
+        Set<FileEntry> localFiles = new HashSet<>();
+        PendingChanges changes = new PendingChanges(file -> false, localFiles::contains);
         State first = new State().put(file("slow", "rows", 1)).put(file("latest", "1", 1));
         changes.changed(first);
         FileEntry latest = file("latest", "1", 1);
@@ -74,13 +74,13 @@ class PendingChangesTest {
             latest = file("latest", "" + i, i);
             changes.changed(new State().put(latest).delete(FilePath.of("old")));
         }
-        here.addAll(first.files());
+        localFiles.addAll(first.files());
         changes.arrived(first.files().get(0));
         assertThat(changes.next()).isSameAs(first);
         assertThat(changes.finished(first)).containsExactly(latest);
         assertThat(changes.next()).isNull();
 
-        here.add(latest);
+        localFiles.add(latest);
         changes.arrived(latest);
         State last = changes.next();
         assertThat(last).isNotNull();
@@ -89,11 +89,14 @@ class PendingChangesTest {
         assertThat(changes.size()).isZero();
     }
 
-    /** Each step begins an independent change, and connects the one before with all others. Its files arrive later than that. */
+    /**
+     * Each iteration adds an independent change, and a second change that rewrites "latest" and overlaps the previous
+     * iteration. The files of the independent changes arrive three iterations late.
+     */
     @Test
-    void aPathMovesAlthoughUnfinishedChangesAreConnectedWithItAllTheTime() {
-        Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(file -> false, here::contains);
+    void aPathDoesNotStarveWhileNewIncompleteChangesKeepOverlappingWithItsChanges() {
+        Set<FileEntry> localFiles = new HashSet<>();
+        PendingChanges changes = new PendingChanges(file -> false, localFiles::contains);
         int late = 3;
         int shown = late;
         for (int i = late; i <= 100; i++) {
@@ -101,10 +104,10 @@ class PendingChangesTest {
             changes.changed(new State().put(file("latest", "" + i, i)).delete(FilePath.of("a" + (i - 1))));
             for (String path : List.of("a", "b")) {
                 FileEntry file = file(path + (i - late), "", i - late);
-                here.add(file);
+                localFiles.add(file);
                 changes.arrived(file);
             }
-            here.add(file("latest", "" + i, i));
+            localFiles.add(file("latest", "" + i, i));
             for (State next = changes.next(); next != null; next = changes.next()) {
                 shown = next.paths().containsKey(LATEST) ? i : shown;
                 changes.finished(next);
@@ -114,7 +117,7 @@ class PendingChangesTest {
     }
 
     @Test
-    void aRefusedChangeWaitsWithoutTheOthers() {
+    void aChangeThatFailsToPublishDoesNotBlockIndependentChanges() {
         PendingChanges changes = new PendingChanges(file -> false, file -> true);
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
         changes.changed(refused);
@@ -137,11 +140,11 @@ class PendingChangesTest {
     }
 
     @Test
-    void aChangeDoesNotWaitForARefusedOneThatALaterChangeConnectsWithIt() {
-        Set<FileEntry> here = new HashSet<>();
-        PendingChanges changes = new PendingChanges(file -> false, here::contains);
+    void aChangeDoesNotWaitForAFailedChangeEvenIfALaterChangeOverlapsBoth() {
+        Set<FileEntry> localFiles = new HashSet<>();
+        PendingChanges changes = new PendingChanges(file -> false, localFiles::contains);
         State refused = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
-        here.addAll(refused.files());
+        localFiles.addAll(refused.files());
         changes.changed(refused);
         changes.failed(changes.next());
         State slow = new State().put(file("b", "2", 2)).put(file("c", "2", 2));
@@ -149,14 +152,17 @@ class PendingChangesTest {
         changes.changed(new State().delete(FilePath.of("a")).delete(FilePath.of("b")));
         assertThat(changes.next()).isNull();
 
-        here.addAll(slow.files());
+        localFiles.addAll(slow.files());
         changes.arrived(slow.files().get(0));
         assertThat(changes.next()).isSameAs(slow);
     }
 
-    /** Something blocks a file that this node has missed. Meanwhile, an independent change begins and is connected with it. */
+    /**
+     * A file that this node missed while it was down cannot be published. Meanwhile, an independent change arrives, and
+     * a third change overlaps both.
+     */
     @Test
-    void missedChangesCanBeGivenUpUntilTheyAreFinished() {
+    void abandoningAnAtomicCatchUpReturnsItsUnpublishedFilesOnce() {
         PendingChanges changes = new PendingChanges(file -> false, file -> true);
         changes.compare();
         State missed = new State().put(file("a", "1", 1)).put(file("link", "1", 1));
@@ -177,7 +183,7 @@ class PendingChangesTest {
 
     /** A second snapshot is installed while the files are still compared with the first one. */
     @Test
-    void aComparisonWithAnOlderManifestIsOfNoUse() {
+    void theResultOfAScanAgainstAnOutdatedManifestIsIgnored() {
         PendingChanges changes = new PendingChanges(file -> false, file -> true);
         changes.compare();
         long older = changes.comparison();
@@ -190,17 +196,19 @@ class PendingChangesTest {
 
     @Test
     @Tag("slow")
-    void everyReaderFindsEveryRowOnce() {
+    void readersSeeEveryRowExactlyOnceDuringRandomCompactionsAndRestarts() {
         for (int seed = 0; seed < HISTORIES; seed++) {
             History history = new History(new Random(seed));
             history.run();
-            assertThat(history.broken).as("history %d: %s", seed, history.story).isEmpty();
+            assertThat(history.violations)
+                    .as("history %d: %s", seed, history.trace)
+                    .isEmpty();
         }
     }
 
     /** Each step rewrites two paths, but only every second step receives a file. */
     @Test
-    void pathsThatAreRewrittenAllTheTimeStillMove() {
+    void pathsThatAreRewrittenFasterThanTheirFilesArriveDoNotStarve() {
         FilePath index = FilePath.of("index");
         History history = new History(new Random(0));
         Map<FilePath, Integer> served = new HashMap<>();
@@ -221,10 +229,10 @@ class PendingChangesTest {
             moved = Objects.equals(before, history.published.get(LATEST)) ? moved : step;
             assertThat(step - moved).as("steps without a newer file").isLessThan(10);
         }
-        assertThat(history.broken).isEmpty();
+        assertThat(history.violations).isEmpty();
     }
 
-    private static boolean touch(FilePath one, FilePath other) {
+    private static boolean overlap(FilePath one, FilePath other) {
         return one.equals(other) || one.isAbove(other) || other.isAbove(one);
     }
 
@@ -234,23 +242,23 @@ class PendingChangesTest {
         final List<Map<FilePath, FileEntry>> states = new ArrayList<>(List.of(Map.of()));
         final List<State> log = new ArrayList<>(List.of(new State()));
         final Map<FilePath, FileEntry> published = new TreeMap<>();
-        final Set<FileEntry> here = new HashSet<>();
+        final Set<FileEntry> localFiles = new HashSet<>();
         final Set<FileEntry> gone = new HashSet<>();
         final Map<FilePath, FileEntry> fetching = new TreeMap<>();
-        final PendingChanges changes = new PendingChanges(file -> false, here::contains);
-        /** Paths that the filter of this node excludes. They still connect changes. */
+        final PendingChanges changes = new PendingChanges(file -> false, localFiles::contains);
+        /** Paths that the filter of this node excludes. Changes that share such a path still depend on each other. */
         final Set<FilePath> unwanted;
 
         final Set<Integer> deleted = new HashSet<>();
-        final Set<String> broken = new TreeSet<>();
-        final List<String> story = new ArrayList<>();
+        final Set<String> violations = new TreeSet<>();
+        final List<String> trace = new ArrayList<>();
         /** The changes that the node missed before its last start. */
         State difference = new State();
         /** The last log entry that was registered before this start. */
         int missed;
 
         Map<FilePath, Integer> shown = new HashMap<>();
-        Set<Integer> due = new HashSet<>();
+        Set<Integer> expectedRows = new HashSet<>();
         int row;
         int contents;
 
@@ -272,7 +280,7 @@ class PendingChangesTest {
             for (int i = 0; i < 3; i++) {
                 first.put(content(PATHS.get(i), Set.of(++row)));
             }
-            here.addAll(first.files());
+            localFiles.addAll(first.files());
             register(first);
             publish();
             for (int i = 0; i < STEPS; i++) {
@@ -280,7 +288,7 @@ class PendingChangesTest {
                     case 0, 1 -> {
                         State change = change();
                         if (random.nextInt(3) == 0) {
-                            here.addAll(change.files());
+                            localFiles.addAll(change.files());
                         }
                         register(change);
                     }
@@ -289,8 +297,8 @@ class PendingChangesTest {
                             arrive(choose(fetching.keySet()));
                         }
                     }
-                    case 5 -> forget();
-                    case 6 -> startAgain();
+                    case 5 -> dropReplacedBytes();
+                    case 6 -> restart();
                     default -> {
                         if (!manifest().isEmpty()) {
                             gone.add(choose(manifest().values()));
@@ -303,10 +311,10 @@ class PendingChangesTest {
             settle();
         }
 
-        FileEntry content(FilePath path, Set<Integer> of) {
+        FileEntry content(FilePath path, Set<Integer> fileRows) {
             FileEntry entry = FakeManifest.entry(
                     path, OneNode.content("content " + ++contents), A, new Lsn(states.size(), contents));
-            rows.put(entry.sha256(), of);
+            rows.put(entry.sha256(), fileRows);
             return entry;
         }
 
@@ -322,7 +330,7 @@ class PendingChangesTest {
             State change = new State();
             List<FilePath> files = PATHS.stream().filter(now::containsKey).toList();
             List<FilePath> free = PATHS.stream()
-                    .filter(path -> now.keySet().stream().noneMatch(other -> touch(path, other)))
+                    .filter(path -> now.keySet().stream().noneMatch(other -> overlap(path, other)))
                     .toList();
             FilePath one = files.isEmpty() ? null : choose(files);
             List<FilePath> others =
@@ -348,7 +356,7 @@ class PendingChangesTest {
                                     one.value().endsWith("/x") ? one.value().substring(0, 1) : one.value() + "/x");
                     if (one != null
                             && PATHS.contains(other)
-                            && now.keySet().stream().noneMatch(path -> !path.equals(one) && touch(path, other))) {
+                            && now.keySet().stream().noneMatch(path -> !path.equals(one) && overlap(path, other))) {
                         change.delete(one).put(content(other, rowsOf(List.of(now.get(one)))));
                     }
                 }
@@ -384,7 +392,7 @@ class PendingChangesTest {
         }
 
         /** Restarts the node, which may have missed a change, and compares its files with the manifest. */
-        void startAgain() {
+        void restart() {
             fetching.clear();
             changes.compare();
             if (random.nextBoolean()) {
@@ -401,7 +409,7 @@ class PendingChangesTest {
                 register(change());
             }
             changes.compared(changes.comparison(), difference);
-            story.add("start " + difference);
+            trace.add("start " + difference);
             missed = log.size() - 1;
             shown.clear();
         }
@@ -422,29 +430,29 @@ class PendingChangesTest {
             Set<Integer> after = rowsOf(next.values());
             before.removeAll(after);
             deleted.addAll(before);
-            due.retainAll(after);
+            expectedRows.retainAll(after);
             states.add(next);
             log.add(change);
             gone.removeAll(next.values());
-            story.add("change " + change);
+            trace.add("change " + change);
             return change;
         }
 
         void arrive(FilePath path) {
             FileEntry file = fetching.remove(path);
-            here.add(file);
-            story.add("arrived " + file);
+            localFiles.add(file);
+            trace.add("arrived " + file);
             changes.arrived(file);
         }
 
         /** This node and all members delete replaced bytes. */
-        void forget() {
+        void dropReplacedBytes() {
             for (Map<FilePath, FileEntry> state : states) {
                 state.values().stream()
                         .filter(file -> !manifest().containsValue(file))
                         .forEach(gone::add);
             }
-            here.removeIf(file -> !published.containsValue(file)
+            localFiles.removeIf(file -> !published.containsValue(file)
                     && !changes.awaits(file)
                     && !manifest().containsValue(file));
         }
@@ -456,7 +464,7 @@ class PendingChangesTest {
             }
             wanted.addAll(manifest().values());
             for (FileEntry file : wanted) {
-                if (!here.contains(file) && !gone.contains(file)) {
+                if (!localFiles.contains(file) && !gone.contains(file)) {
                     fetching.putIfAbsent(file.path(), file);
                 }
             }
@@ -464,7 +472,7 @@ class PendingChangesTest {
 
         void publish() {
             for (State state = changes.next(); state != null; state = changes.next()) {
-                story.add("publish " + state);
+                trace.add("publish " + state);
                 state.paths().keySet().forEach(published::remove);
                 state.files().forEach(file -> published.put(file.path(), file));
                 changes.finished(state);
@@ -478,32 +486,33 @@ class PendingChangesTest {
             published.values().forEach(file -> seen.addAll(rows.getOrDefault(file.sha256(), Set.of())));
             for (FilePath path : published.keySet()) {
                 if (published.keySet().stream().anyMatch(path::isAbove)) {
-                    broken.add("a file is in the way");
+                    violations.add("a file is in the way");
                 }
             }
-            if (!seen.containsAll(due)) {
-                broken.add("a row is missing");
+            if (!seen.containsAll(expectedRows)) {
+                violations.add("a row is missing");
             }
-            // The boundaries of missed changes are unknown, so an unwanted path cannot connect them.
+            // The node does not know which missed paths belonged to which change, so it cannot see a dependency through
+            // an excluded path. Duplicate rows are allowed in that case.
             boolean isCatchingUp = changes.isUnfinished(difference);
             if (new HashSet<>(seen).size() < seen.size() && (!isCatchingUp || unwanted.isEmpty())) {
-                broken.add("a row is there twice");
+                violations.add("a row is there twice");
             }
-            due.addAll(seen);
-            due.retainAll(rowsOf(manifest().values()));
-            due.removeAll(deleted);
+            expectedRows.addAll(seen);
+            expectedRows.retainAll(rowsOf(manifest().values()));
+            expectedRows.removeAll(deleted);
             if (!isCatchingUp) {
-                explain();
+                checkAtomicity();
             }
         }
 
         /** Checks that each change is visible as a whole or not at all, and that no path returns to an older version. */
-        void explain() {
+        void checkAtomicity() {
             Map<FilePath, Integer> next = new LinkedHashMap<>();
             for (State change : log) {
                 change.paths()
                         .keySet()
-                        .forEach(path -> next.put(path, forward(path, shown.getOrDefault(path, missed))));
+                        .forEach(path -> next.put(path, firstMatchingIndex(path, shown.getOrDefault(path, missed))));
             }
             boolean moved = true;
             while (moved) {
@@ -514,7 +523,7 @@ class PendingChangesTest {
                     if (paths.stream().anyMatch(path -> next.getOrDefault(path, 0) >= index)) {
                         for (FilePath path : paths) {
                             if (next.getOrDefault(path, 0) < at) {
-                                next.put(path, forward(path, at));
+                                next.put(path, firstMatchingIndex(path, at));
                                 moved = true;
                             }
                         }
@@ -524,16 +533,16 @@ class PendingChangesTest {
             shown = next;
         }
 
-        /** Returns the first log entry from {@code least} on after which the manifest matched the published file. */
-        int forward(FilePath path, int least) {
+        /** Returns the first log entry from {@code minIndex} on after which the manifest matched the published file. */
+        int firstMatchingIndex(FilePath path, int minIndex) {
             @Nullable FileEntry file = published.get(path);
-            for (int at = least; at < states.size(); at++) {
+            for (int at = minIndex; at < states.size(); at++) {
                 FileEntry then = states.get(at).get(path);
                 if (file == null ? then == null : file.equals(then)) {
                     return at;
                 }
             }
-            broken.add("half a change is shown");
+            violations.add("half a change is shown");
             return states.size();
         }
 
@@ -546,7 +555,7 @@ class PendingChangesTest {
                 publish();
             }
             if (!published.equals(manifest())) {
-                broken.add("the node does not reach the state of the manifest");
+                violations.add("the node does not reach the state of the manifest");
             }
         }
     }

@@ -15,7 +15,7 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** The files of a view arrive and stay, whatever the log does to their paths. */
+/** The files that a view has pinned are fetched and kept, even if the log replaces or deletes them. */
 class PinnedFilesTest {
     private final OneNode node = new OneNode().started();
     private int versions;
@@ -32,7 +32,7 @@ class PinnedFilesTest {
     }
 
     @Test
-    void aPinnedVersionArrivesAlthoughEachFetchIsOvertakenByTheNextVersion() {
+    void aPinnedVersionIsFetchedEvenIfItsPathIsRewrittenDuringEveryFetch() {
         FileEntry first = rewrite();
         rewrite(); // before the fetch begins, so that only the pin needs the first version
         try (PinnedFiles pinned = node.puller.pin(List.of(first))) {
@@ -79,7 +79,7 @@ class PinnedFilesTest {
     }
 
     @Test
-    void aViewLeavesAFileAtItsPathWhileItIsRegisteredInPlace() throws Exception {
+    void fetchingAnOldVersionForAViewDoesNotOverwriteAFileBeingRegisteredInPlace() throws Exception {
         try (PendingFile unused = placeBesideAViewOf(rewrite())) {
             assertThat(node.files.read(PATH)).isEqualTo(content("placed"));
             node.fetcher.has(A, content("placed"));
@@ -93,12 +93,13 @@ class PinnedFilesTest {
     }
 
     @Test
-    void aRepairGivesAProgramTimeToRegisterTheFileThatItHasRenamedToThePath() throws Exception {
+    void theRepairOfAnOverwrittenFileIsDelayedSoThatTheApplicationCanRegisterIt() throws Exception {
         FileEntry old = rewrite();
         node.run();
         node.files.write(PATH, content("placed"));
 
-        assertThat(node.puller.verifySoon(old)).isTrue(); // as after the request of a peer that is behind
+        assertThat(node.puller.verifySoon(old))
+                .isTrue(); // a request from a lagging peer for the old version causes this call
         node.advance(Duration.ofSeconds(9));
         assertThat(node.files.read(PATH)).isEqualTo(content("placed"));
         assertThat(node.files.files().open(PATH, old.sha256(), old.sizeBytes()))
@@ -120,7 +121,7 @@ class PinnedFilesTest {
     }
 
     @Test
-    void aNodeWithoutPeersGivesUpAReplacedVersionThatItLacks() {
+    void aNodeWithoutPeersStopsTryingToFetchAPinnedVersionThatWasReplaced() {
         node.resolver = path -> List.of();
         try (PinnedFiles pinned = node.puller.pin(List.of(rewrite()))) {
             rewrite();
@@ -161,7 +162,7 @@ class PinnedFilesTest {
     }
 
     @Test
-    void aReplacedVersionThatNoPeerHasIsGivenUpAndLeavesNoPull() {
+    void thePullOfAPinnedVersionIsDroppedIfItWasReplacedAndNoPeerHasIt() {
         FileEntry first = rewrite();
         node.fetcher.lose(A, content("version 1"));
         try (PinnedFiles pinned = node.puller.pin(List.of(first))) {

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads the states of a puller's pulls. The simulation reports which faults occurred in which state. */
 public final class PullProbe {
-    /** The states of a {@link Pull}, told apart by the faults that they must meet. */
+    /** The states of a {@link Pull} in which the simulation must inject faults. */
     public enum State {
         QUEUED,
         /** Queued to have the file at its path hashed. */
@@ -36,7 +36,10 @@ public final class PullProbe {
         this.puller = puller;
     }
 
-    /** The simulation runs one task at a time, and none of them stops inside an event. */
+    /**
+     * Returns all pulls. They are consistent, because the simulation runs one task at a time and never suspends one
+     * inside an event.
+     */
     private List<Pull> all() {
         return puller.owner.read(() -> puller.pulls.all().toList());
     }
@@ -55,7 +58,10 @@ public final class PullProbe {
         return states;
     }
 
-    /** Returns the number of pulls of registered files, except those that wait for the rest of their change, whose size no setting limits. */
+    /**
+     * Returns the number of pulls, except those that wait for the rest of their change, because no setting limits the
+     * size of a change.
+     */
     public int size() {
         return (int)
                 all().stream().filter(pull -> of(pull) != State.AWAITS_CHANGE).count();

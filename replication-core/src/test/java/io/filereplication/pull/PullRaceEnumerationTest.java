@@ -49,7 +49,7 @@ class PullRaceEnumerationTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void noPairOfEventsAtAnyTwoStepsLosesOrRevivesAnything(boolean ownerLags) {
+    void noInterleavingOfTwoEventsWithAPullLosesOrResurrectsAFile(boolean ownerLags) {
         int interleavings = 0;
         for (Start start : Start.values()) {
             int steps = new Run(ownerLags, start, -1, Event.NOTHING, -1, Event.NOTHING).play();
@@ -71,17 +71,17 @@ class PullRaceEnumerationTest {
     private static final class Run {
         private final String name;
         private final OneNode node = new OneNode();
-        private final List<Integer> at = new ArrayList<>();
+        private final List<Integer> eventSteps = new ArrayList<>();
         private final List<Event> events;
         private int step;
         private boolean racing;
         /** Position of the last visible content among all registered contents of the path. */
-        private int past;
+        private int lastVisibleIndex;
 
         Run(boolean ownerLags, Start start, int i, Event first, int j, Event second) {
             name = start + ": " + first + " at step " + i + ", " + second + " at step " + j;
-            at.add(i);
-            at.add(j);
+            eventSteps.add(i);
+            eventSteps.add(j);
             events = List.of(first, second);
             node.fetcher.has(A, FIRST);
             node.fetcher.has(A, SECOND);
@@ -90,12 +90,12 @@ class PullRaceEnumerationTest {
             if (ownerLags) {
                 node.scheduler.neverRunOnCaller();
             }
-            node.files.hook = call -> here(true);
-            node.fetcher.hook = () -> here(true);
+            node.files.hook = call -> onStep(true);
+            node.fetcher.hook = () -> onStep(true);
             node.files.disk.failWhen(StorageException.Kind.FAILED, change -> {
                 if (change.startsWith("rename .filereplication/kept")
                         || change.startsWith("write .filereplication/journal")) {
-                    here(false);
+                    onStep(false);
                 }
                 return false;
             });
@@ -131,7 +131,7 @@ class PullRaceEnumerationTest {
                 node.advance(Duration.ofMinutes(2));
                 node.puller.runCatchUp();
                 node.advance(Duration.ofMinutes(2));
-                settled();
+                assertFinalState();
                 node.close();
                 return step;
             } catch (AssertionError | RuntimeException e) {
@@ -139,19 +139,22 @@ class PullRaceEnumerationTest {
             }
         }
 
-        /** Other tasks cannot run while names change, because the store holds a lock. */
-        private void here(boolean othersMayRun) {
+        /**
+         * Checks the visible content, and injects the events that are due at this step. {@code othersMayRun} is false
+         * while the store holds its lock to rename files.
+         */
+        private void onStep(boolean othersMayRun) {
             check();
             int now = racing ? step++ : -1;
             for (int which = 0; which < 2; which++) {
-                if (racing && at.get(which) == now) {
-                    at.set(which, -1);
-                    happen(events.get(which), othersMayRun);
+                if (racing && eventSteps.get(which) == now) {
+                    eventSteps.set(which, -1);
+                    inject(events.get(which), othersMayRun);
                 }
             }
         }
 
-        private void happen(Event event, boolean othersMayRun) {
+        private void inject(Event event, boolean othersMayRun) {
             FakeManifest manifest = node.manifest;
             switch (event) {
                 case NOTHING -> {}
@@ -184,13 +187,14 @@ class PullRaceEnumerationTest {
             byte[] visible = node.files.read(PATH);
             if (visible != null && node.files.files().published(PATH) != null) {
                 List<Sha256> registered = node.manifest.contentsOf(PATH);
-                int found = registered.subList(past, registered.size()).indexOf(FakeManifest.digest(visible));
+                int found =
+                        registered.subList(lastVisibleIndex, registered.size()).indexOf(FakeManifest.digest(visible));
                 assertThat(found).as("visible: %s", new String(visible, UTF_8)).isNotNegative();
-                past += found;
+                lastVisibleIndex += found;
             }
         }
 
-        private void settled() {
+        private void assertFinalState() {
             check();
             FileEntry registered = node.manifest.get(PATH);
             if (registered != null) {

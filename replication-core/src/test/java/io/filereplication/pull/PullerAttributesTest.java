@@ -36,7 +36,7 @@ class PullerAttributesTest {
         node.close();
     }
 
-    private void assertLostWith(Attributes attributes) {
+    private void assertInTrashWith(Attributes attributes) {
         node.run();
         assertThat(node.files.files().deleted(""))
                 .extracting(file -> file.entry().attributes())
@@ -56,34 +56,34 @@ class PullerAttributesTest {
     }
 
     @Test
-    void aChangeOfAttributesIsFollowedByTheDeleteAtOnce() {
+    void theTrashHasAttributesThatWereSetJustBeforeTheDelete() {
         node.manifest.registerAgain(PATH, HOT);
         node.manifest.delete(PATH);
-        assertLostWith(HOT);
+        assertInTrashWith(HOT);
     }
 
     @Test
-    void aScanFindsTheAttributesOfASnapshot() {
+    void theTrashHasTheAttributesThatAReplacedFileGotFromASnapshot() {
         installWith(HOT);
         node.run();
         replace();
-        assertLostWith(HOT);
+        assertInTrashWith(HOT);
     }
 
     @Test
-    void aDeleteOvertakesTheScanOfASnapshot() {
+    void theTrashHasTheAttributesFromASnapshotEvenIfTheDeletePrecedesTheScan() {
         installWith(HOT);
         node.manifest.delete(PATH);
-        assertLostWith(HOT);
+        assertInTrashWith(HOT);
     }
 
     @Test
-    void theSameBytesArePutAgainAndReplacedBeforeTheirDeleteReachesTheDisk() {
+    void theTrashHasTheLatestAttributesAfterARapidDeletePutAndReplace() {
         node.manifest.registerAgain(PATH, HOT);
         node.run();
         node.manifest.delete(PATH);
         node.manifest.register(PATH, BYTES, A);
         replace();
-        assertLostWith(Attributes.NONE);
+        assertInTrashWith(Attributes.NONE);
     }
 }

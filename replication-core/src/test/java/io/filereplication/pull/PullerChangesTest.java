@@ -34,9 +34,9 @@ class PullerChangesTest {
         node.close();
     }
 
-    private static List<FileEntry> change(OneNode on, String text, List<FilePath> puts, FilePath... deletes) {
-        on.fetcher.has(A, content(text));
-        return on.manifest.change(puts.stream().map(FilePath::value).toList(), content(text), A, List.of(deletes));
+    private static List<FileEntry> change(OneNode target, String text, List<FilePath> puts, FilePath... deletes) {
+        target.fetcher.has(A, content(text));
+        return target.manifest.change(puts.stream().map(FilePath::value).toList(), content(text), A, List.of(deletes));
     }
 
     private List<FileEntry> change(String text, List<FilePath> puts, FilePath... deletes) {
@@ -51,7 +51,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void aChangeThatBecomesCompleteDuringARemovalNeedsNoScan() {
+    void aChangeWhoseLastFileArrivesDuringARemovalIsPublishedWithoutAScan() {
         change("rows", List.of(INDEX, LATEST));
         List<FileEntry> again = new ArrayList<>();
         node.files.hook = method -> {
@@ -86,25 +86,26 @@ class PullerChangesTest {
     }
 
     @Test
-    void aFileThatIsDoubtedDuringItsSwitchIsRepairedWithoutAScan() throws Exception {
+    void aFileReportedAsCorruptDuringItsPublicationIsRepairedWithoutAScan() throws Exception {
         change("old", List.of(LATEST));
         List<FileEntry> entries = change(node, "rows", List.of(MERGED, INDEX), LATEST);
         FileEntry damaged = entries.get(1);
-        FutureTask<Boolean> complaint = new FutureTask<>(() -> {
+        FutureTask<Boolean> corruptionReport = new FutureTask<>(() -> {
             node.files.files().doubt(damaged.path(), damaged.sha256());
             return true;
         });
         node.before("delete latest", () -> {
             node.files.disk.rot(Names.inKept(Names.of(damaged)), 0);
-            Thread peer = new Thread(complaint);
+            Thread peer = new Thread(corruptionReport);
             peer.start();
             await().atMost(1, TimeUnit.MINUTES).until(() -> peer.getState() == Thread.State.WAITING);
         });
         node.advance(Duration.ofSeconds(5));
-        complaint.get(1, TimeUnit.MINUTES);
+        corruptionReport.get(1, TimeUnit.MINUTES);
 
         assertThat(node.files.read(INDEX)).isEqualTo(content("rows"));
-        // The complaint may get the lock only after the repair. A server follows it with this request.
+        // The corruption report may get the lock only after the repair, and so mark the repaired file. The file server
+        // calls verifySoon after each report, so the test does too.
         assertThat(node.puller.verifySoon(damaged)).isTrue();
         node.run();
         entries.forEach(node::assertHere);
@@ -112,7 +113,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void theSwitchOfAChangeAndARemovalCountAsWork() {
+    void publishingAChangeAndRemovingAFileAreReportedAsWorkInProgress() {
         List<Long> seen = new ArrayList<>();
         node.files.hook = method -> {
             if (method.equals("change") || method.equals("remove")) {
@@ -129,7 +130,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void theOldFilesStayUntilAllNewOnesAreWhole() {
+    void theOldFilesStayUntilAllNewFilesOfTheChangeAreComplete() {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
         node.fetcher.withheld.add(INDEX);
@@ -153,7 +154,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void aPathThatEveryChangeRewritesStillMoves() {
+    void aPathThatEveryChangeRewritesDoesNotStarve() {
         node.fetcher.withheld.addAll(List.of(MERGED, INDEX));
         FileEntry first = change("first", List.of(MERGED, LATEST)).get(1);
         FileEntry second = change("second", List.of(INDEX, LATEST)).get(1);
@@ -167,7 +168,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void whatWasMergedAgainBeforeItArrivedIsNeverSeen() {
+    void aFileThatALaterChangeDeletesBeforeItArrivesIsNeverPublished() {
         FileEntry one = change("rows", List.of(FilePath.of("1"))).get(0);
         node.fetcher.withheld.add(MERGED);
         change("merged", List.of(MERGED), one.path());
@@ -180,7 +181,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void aLostFileOfAChangeIsNotMissingAnyMoreOnceItIsDeletedOrReplaced() {
+    void aFileIsNoLongerListedAsUnavailableOnceItIsDeletedOrReplaced() {
         node.fetcher.withheld.addAll(List.of(MERGED, INDEX));
         change("lost", List.of(MERGED, INDEX));
         node.advance(Duration.ofHours(1));
@@ -194,7 +195,7 @@ class PullerChangesTest {
 
     /** A copy that waits for the rest of its change is in doubt, and is verified again. */
     @Test
-    void aKeptFileThatIsInDoubtIsLookedAtAgain() throws StorageException {
+    void aSuspectFileThatWaitsForTheRestOfItsChangeIsVerifiedAndPublished() throws StorageException {
         node.fetcher.withheld.add(INDEX);
         List<FileEntry> files = change("new", List.of(MERGED, INDEX));
         node.files.files().doubt(MERGED, files.get(0).sha256());
@@ -206,7 +207,7 @@ class PullerChangesTest {
 
     /** An operator frees disk space while a change waits for its last file. */
     @Test
-    void aChangeIsNotShownInPartIfOneOfItsKeptFilesWasDeleted() throws StorageException {
+    void aChangeIsNotPartlyPublishedIfOneOfItsFetchedFilesVanishesFromDisk() throws StorageException {
         FileEntry old = change("rows", List.of(FilePath.of("1"))).get(0);
         node.fetcher.withheld.add(INDEX);
         List<FileEntry> files = change("merged", List.of(MERGED, INDEX), old.path());
@@ -223,7 +224,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void aFailureThatNobodyExpectedLosesNoChangeAndDelaysNoOtherFile() {
+    void anUnexpectedExceptionLosesNoChangeAndDelaysNoOtherFile() {
         node.files.hook = step -> {
             if (step.equals("change")) {
                 throw new IllegalStateException("expected by the test");
@@ -241,7 +242,7 @@ class PullerChangesTest {
         node.files.disk.block(name -> name.startsWith(prefix));
     }
 
-    /** For example by a symbolic link below the storage root. */
+    /** A symbolic link below the storage root is one way to block a path. */
     @Test
     void aBlockedPathStopsOnlyItsOwnChange() {
         block("link/");
@@ -268,7 +269,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void aChangeIsShownWhenItsBlockedPathIsDeleted() {
+    void aChangeIsPublishedWhenALaterChangeDeletesItsBlockedPath() {
         block("link/");
         FileEntry other =
                 change("1", List.of(FilePath.of("b"), FilePath.of("link/a"))).get(0);
@@ -282,9 +283,9 @@ class PullerChangesTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** For example because the directory has no write permission. */
+    /** A removal fails, for example, if the directory has no write permission. */
     @Test
-    void aChangeIsNotShownInPartIfItCannotRemoveAFile() {
+    void aChangeIsNotPartlyPublishedIfItCannotRemoveAFile() {
         FileEntry old = change("1", List.of(FilePath.of("locked/a"))).get(0);
         block("locked/");
         FileEntry merged = change("2", List.of(MERGED), old.path()).get(0);
@@ -314,71 +315,77 @@ class PullerChangesTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** After a start, the boundaries of missed changes are unknown, so all files but the blocked one appear after a minute. */
+    /**
+     * After a start, all missed changes are treated as one. If a path is blocked, the other files are published after a
+     * minute.
+     */
     @Test
     void aBlockedPathDoesNotStopANodeThatCatchesUp() {
         FileEntry one = change("1", List.of(FilePath.of("1"))).get(0);
-        try (OneNode back = node.restarted(settings -> settings)) {
-            back.files.disk.block(name -> name.equals("index"));
+        try (OneNode restarted = node.restarted(settings -> settings)) {
+            restarted.files.disk.block(name -> name.equals("index"));
             FileEntry merged =
-                    change(back, "2", List.of(MERGED, INDEX), one.path()).get(0);
-            back.started();
-            change(back, "3", List.of(INDEX, LATEST));
-            back.run();
-            back.assertHere(one);
-            back.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT);
-            back.assertHere(merged);
-            back.assertStillThere(LATEST);
-            back.assertNotHere(INDEX);
-            assertThat(back.puller.fullyCaughtUp()).isFalse();
+                    change(restarted, "2", List.of(MERGED, INDEX), one.path()).get(0);
+            restarted.started();
+            change(restarted, "3", List.of(INDEX, LATEST));
+            restarted.run();
+            restarted.assertHere(one);
+            restarted.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT);
+            restarted.assertHere(merged);
+            restarted.assertStillThere(LATEST);
+            restarted.assertNotHere(INDEX);
+            assertThat(restarted.puller.fullyCaughtUp()).isFalse();
         }
     }
 
     /** Restarts a node that missed the merge of two files and a new index. No peer can send the index yet. */
-    private OneNode back(FileEntry one, FileEntry two) {
-        OneNode back = node.restarted(settings -> settings);
-        back.fetcher.withheld.add(INDEX);
-        change(back, "rows 1 and 2", List.of(MERGED, INDEX), one.path(), two.path());
-        return back;
+    private OneNode restartAfterMissedMerge(FileEntry one, FileEntry two) {
+        OneNode restarted = node.restarted(settings -> settings);
+        restarted.fetcher.withheld.add(INDEX);
+        change(restarted, "rows 1 and 2", List.of(MERGED, INDEX), one.path(), two.path());
+        return restarted;
     }
 
     @Test
-    void afterAStartTheFilesOfBeforeStayUntilAllNewOnesAreWhole() {
+    void afterARestartTheOldFilesStayUntilAllNewFilesAreComplete() {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
-        try (OneNode back = back(one, two).started()) {
-            back.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT.dividedBy(2));
-            back.assertHere(one);
-            back.assertHere(two);
-            back.assertNotHere(MERGED);
-            assertThat(back.puller.fullyCaughtUp()).isFalse();
-            assertThat(back.puller.showsWholeChanges()).isFalse();
+        try (OneNode restarted = restartAfterMissedMerge(one, two).started()) {
+            restarted.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT.dividedBy(2));
+            restarted.assertHere(one);
+            restarted.assertHere(two);
+            restarted.assertNotHere(MERGED);
+            assertThat(restarted.puller.fullyCaughtUp()).isFalse();
+            assertThat(restarted.puller.showsWholeChanges()).isFalse();
 
-            back.fetcher.withheld.clear();
-            back.puller.runCatchUp();
-            back.run();
-            back.assertStillThere(MERGED);
-            back.assertStillThere(INDEX);
-            back.assertNotHere(one.path());
-            back.assertNotHere(two.path());
-            assertThat(back.puller.fullyCaughtUp()).isTrue();
-            assertThat(back.puller.showsWholeChanges()).isTrue();
-            assertThat(back.switches).containsExactly("+[index, merged] -[1, 2]");
+            restarted.fetcher.withheld.clear();
+            restarted.puller.runCatchUp();
+            restarted.run();
+            restarted.assertStillThere(MERGED);
+            restarted.assertStillThere(INDEX);
+            restarted.assertNotHere(one.path());
+            restarted.assertNotHere(two.path());
+            assertThat(restarted.puller.fullyCaughtUp()).isTrue();
+            assertThat(restarted.puller.showsWholeChanges()).isTrue();
+            assertThat(restarted.switches).containsExactly("+[index, merged] -[1, 2]");
         }
     }
 
-    /** The manifest shows a change before the puller hears of it. Here, a scan sees only a part of the change, and ends before the puller hears. */
+    /**
+     * A change is visible in the manifest before the puller is notified. Here, a scan sees only a part of the change,
+     * and ends before the notification.
+     */
     @Test
-    void aChangeIsWholeEvenIfAScanSeesItHalfApplied() {
+    void aChangeStaysAtomicEvenIfAScanSeesItHalfApplied() {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
-        try (OneNode back = node.restarted(settings -> settings)) {
-            back.fetcher.has(A, content("rows 1 and 2"));
+        try (OneNode restarted = node.restarted(settings -> settings)) {
+            restarted.fetcher.has(A, content("rows 1 and 2"));
             List<FileEntry> merged = new ArrayList<>();
             List<Runnable> announcements = new ArrayList<>();
-            back.manifest.onGet(path -> {
+            restarted.manifest.onGet(path -> {
                 if (path.equals(one.path()) && announcements.isEmpty()) {
-                    announcements.add(back.manifest.show(
+                    announcements.add(restarted.manifest.show(
                             List.of(MERGED.value()),
                             content("rows 1 and 2"),
                             A,
@@ -386,21 +393,21 @@ class PullerChangesTest {
                             merged));
                 }
             });
-            back.started();
-            back.assertHere(one);
-            back.assertHere(two);
-            back.assertNotHere(MERGED);
+            restarted.started();
+            restarted.assertHere(one);
+            restarted.assertHere(two);
+            restarted.assertNotHere(MERGED);
 
             announcements.forEach(Runnable::run);
-            back.advance(LONG_ENOUGH);
-            back.assertHere(merged.get(0));
-            back.assertNotHere(one.path());
-            back.assertNotHere(two.path());
+            restarted.advance(LONG_ENOUGH);
+            restarted.assertHere(merged.get(0));
+            restarted.assertNotHere(one.path());
+            restarted.assertNotHere(two.path());
         }
     }
 
     @Test
-    void afterAnInstalledSnapshotToo() {
+    void afterAnInstalledSnapshotTheOldFilesStayUntilAllNewFilesAreComplete() {
         FileEntry one = change("rows", List.of(FilePath.of("1"))).get(0);
         FileEntry merged = FakeManifest.entry(MERGED, content("merged"), A, new Lsn(7, 0));
         FileEntry index = FakeManifest.entry(INDEX, content("index"), A, new Lsn(7, 1));
@@ -422,7 +429,7 @@ class PullerChangesTest {
     }
 
     @Test
-    void deletesAloneAreOneEvent() {
+    void aChangeThatOnlyDeletesFilesCausesOneEvent() {
         change("rows", List.of(MERGED, INDEX, LATEST));
         node.switches.clear();
 
@@ -433,33 +440,33 @@ class PullerChangesTest {
     }
 
     @Test
-    void anEventHasNeitherUnwantedNorHiddenFiles() {
+    void eventsOmitExcludedAndHiddenFiles() {
         FilePath hidden = FilePath.of(FilePath.HIDDEN_PREFIX + "part");
-        try (OneNode picky =
+        try (OneNode filteredNode =
                 new OneNode(settings -> settings.filter((path, attributes) -> !path.equals(INDEX))).started()) {
-            change(picky, "rows", List.of(MERGED, INDEX, LATEST, hidden));
-            picky.run();
-            change(picky, "", List.of(), INDEX, hidden);
-            picky.run();
+            change(filteredNode, "rows", List.of(MERGED, INDEX, LATEST, hidden));
+            filteredNode.run();
+            change(filteredNode, "", List.of(), INDEX, hidden);
+            filteredNode.run();
 
-            assertThat(picky.switches).containsExactly("+[latest, merged] -[]");
+            assertThat(filteredNode.switches).containsExactly("+[latest, merged] -[]");
         }
     }
 
     @Test
-    void aNodeThatHasMuchToCatchUpWithShowsFilesAsTheyCome() {
+    void filesArePublishedOneByOneAfterTheAtomicCatchUpTimesOut() {
         FileEntry one = change("rows 1", List.of(FilePath.of("1"))).get(0);
         FileEntry two = change("rows 2", List.of(FilePath.of("2"))).get(0);
-        try (OneNode back = back(one, two).started()) {
-            back.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT);
-            back.assertStillThere(MERGED);
-            back.assertNotHere(INDEX);
-            back.assertNotHere(one.path());
+        try (OneNode restarted = restartAfterMissedMerge(one, two).started()) {
+            restarted.advance(ScanPass.CATCH_UP_CHANGE_TIMEOUT);
+            restarted.assertStillThere(MERGED);
+            restarted.assertNotHere(INDEX);
+            restarted.assertNotHere(one.path());
         }
     }
 
     @Test
-    void withoutRoomForBothTheReplacedFilesGoFirst() {
+    void oldFilesAreRemovedFirstIfTheDiskCannotHoldBothOldAndNewFiles() {
         try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(SMALL_DISK)).started()) {
             String half = "x".repeat(SMALL_DISK / 2);
             change(full, half + "1", List.of(FilePath.of("1")));

@@ -32,7 +32,7 @@ class PullerConfigTest {
     }
 
     @Test
-    void theBuilderAndTheOlderConstructorsPutEachValueInItsPlace() {
+    void theBuilderAndTheOlderConstructorsAssignEachArgumentToTheRightSetting() {
         ReplicationFilter all = ReplicationFilter.ALL;
         PullerConfig.Builder same = builder()
                 .workers(1)
@@ -75,7 +75,7 @@ class PullerConfigTest {
     }
 
     @Test
-    void aMissingOrWrongValueIsNamed() {
+    void theErrorForAMissingOrInvalidValueNamesTheSetting() {
         assertThatIllegalArgumentException()
                 .isThrownBy(PullerConfig.defaults()::build)
                 .withMessage("selfNodeId is missing");

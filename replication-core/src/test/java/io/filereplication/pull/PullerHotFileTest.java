@@ -48,7 +48,7 @@ class PullerHotFileTest {
     }
 
     @Test
-    void aFetchThatHasBegunIsPublishedAndTheNewestVersionFollows() {
+    void aVersionReplacedDuringItsFetchIsPublishedAndThenTheNewestVersionIsFetched() {
         FileEntry first = replace();
         duringTheNextFetch(() -> {
             node.puller.pause();
@@ -97,7 +97,7 @@ class PullerHotFileTest {
     }
 
     @Test
-    void aPathDoesNotGoBackBehindAVersionWithItsPresentContent() {
+    void aLateFetchDoesNotOverwriteANewerVersionThatRestoredThePreviousContent() {
         replace();
         node.run();
         replace();
@@ -113,7 +113,7 @@ class PullerHotFileTest {
     }
 
     @Test
-    void aFetchedVersionIsDroppedIfItsPathIsDeletedJustBeforeItsSwitch() {
+    void aFetchedVersionIsDroppedIfItsPathIsDeletedJustBeforePublication() {
         replace();
         duringTheNextFetch(() -> {
             node.puller.pause();
@@ -134,7 +134,7 @@ class PullerHotFileTest {
     }
 
     @Test
-    void aChangeStaysWholeWhileAReplacedVersionTakesItsSpace() {
+    void aChangeStaysAtomicWhileTheFetchOfAReplacedVersionUsesTheDiskSpaceItNeeds() {
         try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(8 << 20)).started()) {
             byte[] old = content("x".repeat(5 << 20));
             byte[] next = content("y".repeat(5 << 20));
@@ -155,7 +155,7 @@ class PullerHotFileTest {
     }
 
     @Test
-    void aVersionThatNoMemberHasIsNotAwaited() {
+    void aReplacedVersionThatNoMemberHasIsDroppedInFavorOfTheNewerVersion() {
         FileEntry lost = replace();
         duringTheNextFetch(() -> {
             node.puller.pause();
@@ -171,7 +171,7 @@ class PullerHotFileTest {
     }
 
     @Test
-    void theAgeBelongsToThePath() {
+    void theAgeOfAMissingFileIsNotResetByNewerVersions() {
         cutOff();
         for (int i = 0; i < 10; i++) {
             replace();
@@ -187,7 +187,7 @@ class PullerHotFileTest {
     }
 
     @Test
-    void aNewerVersionKeepsThePlaceInTheQueue() {
+    void aNewerVersionInheritsTheQueuePositionOfTheVersionItReplaces() {
         node.puller.pause();
         replace();
         node.fetcher.has(A, content("other"));

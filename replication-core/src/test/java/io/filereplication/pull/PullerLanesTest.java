@@ -30,8 +30,8 @@ class PullerLanesTest {
     private final Map<FileEntry, byte[]> contents = new HashMap<>();
     private final List<FileEntry> bulk = new ArrayList<>();
     private final List<FileEntry> small = new ArrayList<>();
-    private int atOnce;
-    private int mostAtOnce;
+    private int concurrentFetches;
+    private int maxConcurrentFetches;
 
     @AfterEach
     void leavesNothingOpen() {
@@ -49,14 +49,14 @@ class PullerLanesTest {
     }
 
     /** Makes each fetch of these files take {@code LONG}. Other fetches continue meanwhile. */
-    private void isSlowWith(List<FileEntry> kind) {
+    private void delayFetchesOf(List<FileEntry> kind) {
         node.fetcher.always(A, item -> {
-            atOnce++;
-            mostAtOnce = Math.max(mostAtOnce, atOnce);
+            concurrentFetches++;
+            maxConcurrentFetches = Math.max(maxConcurrentFetches, concurrentFetches);
             if (kind.contains(item.entry())) {
                 node.scheduler.sleep(LONG);
             }
-            atOnce--;
+            concurrentFetches--;
             return send(item);
         });
     }
@@ -73,8 +73,8 @@ class PullerLanesTest {
     }
 
     @Test
-    void newSmallFilesComeInShortBatchesAndThoseOfACatchUpInLongOnes() {
-        isSlowWith(List.of());
+    void smallFilesAreFetchedInLargerBatchesDuringCatchUpThanWhenNewlyRegistered() {
+        delayFetchesOf(List.of());
         for (int i = 0; i < 12; i++) {
             register(small, 600_000);
         }
@@ -89,31 +89,31 @@ class PullerLanesTest {
     }
 
     @Test
-    void aSmallFileIsHereLongBeforeTheBulkThatEveryWorkerIsBusyWith() {
+    void aSmallFileIsPulledWhileEveryWorkerIsBusyWithLargeFiles() {
         node.started();
-        isSlowWith(bulk);
+        delayFetchesOf(bulk);
         for (int i = 0; i < 2 * WORKERS; i++) {
             register(bulk, BULK);
         }
         register(small, 1);
-        boolean[] looked = {false};
+        boolean[] wasChecked = {false};
         after(LONG.toNanos() / 2, () -> {
             small.forEach(node::assertHere);
             bulk.forEach(entry -> node.assertNotHere(entry.path()));
             register(small, 2);
-            looked[0] = true;
+            wasChecked[0] = true;
         });
         after(LONG.toNanos() * 3 / 4, () -> small.forEach(node::assertHere));
         node.run();
         node.advance(LONG.multipliedBy(5));
-        assertThat(looked[0]).isTrue();
+        assertThat(wasChecked[0]).isTrue();
         bulk.forEach(node::assertHere);
     }
 
     @Test
-    void bulkBeginsWhileEveryWorkerIsBusyWithSmallFiles() {
+    void aLargeFileIsPulledWhileEveryWorkerIsBusyWithSmallFiles() {
         node.started();
-        isSlowWith(small);
+        delayFetchesOf(small);
         node.puller.pause();
         for (int i = 0; i < 40; i++) {
             register(small, 1);
@@ -129,31 +129,31 @@ class PullerLanesTest {
 
     /** Small and large files have separate queues. */
     @Test
-    void aSmallFileFindsRoomHoweverMuchBulkWaits() {
-        OneNode narrow = new OneNode(settings -> settings.workers(WORKERS).queueSize(4));
+    void aSmallFileIsQueuedEvenIfTheQueueForLargeFilesIsFull() {
+        OneNode limitedNode = new OneNode(settings -> settings.workers(WORKERS).queueSize(4));
         try {
-            narrow.started();
-            narrow.puller.pause();
+            limitedNode.started();
+            limitedNode.puller.pause();
             for (int i = 0; i < 20; i++) {
-                narrow.manifest.register(FilePath.of("bulk" + i), new byte[BULK + i], A);
+                limitedNode.manifest.register(FilePath.of("bulk" + i), new byte[BULK + i], A);
             }
-            long deferred = narrow.count("deferred");
-            narrow.manifest.register(FilePath.of("small"), new byte[1], A);
+            long deferred = limitedNode.count("deferred");
+            limitedNode.manifest.register(FilePath.of("small"), new byte[1], A);
             assertThat(deferred).isEqualTo(16);
-            assertThat(narrow.count("deferred")).isEqualTo(deferred);
+            assertThat(limitedNode.count("deferred")).isEqualTo(deferred);
         } finally {
-            narrow.close();
+            limitedNode.close();
         }
     }
 
     /** The position of the small files in the order of paths does not matter. */
     @Test
-    void aScanBringsSmallFilesWhileBulkWaitsForRoom() {
-        OneNode narrow = new OneNode(settings -> settings.workers(WORKERS).queueSize(4));
+    void aScanPullsSmallFilesWhileTheQueueForLargeFilesIsFull() {
+        OneNode limitedNode = new OneNode(settings -> settings.workers(WORKERS).queueSize(4));
         try {
-            narrow.fetcher.always(A, item -> {
+            limitedNode.fetcher.always(A, item -> {
                 if (item.entry().sizeBytes() > 1) {
-                    narrow.scheduler.sleep(LONG);
+                    limitedNode.scheduler.sleep(LONG);
                 }
                 byte[] content = new byte[(int) item.entry().sizeBytes()];
                 item.hasher().update(ByteBuffer.wrap(content));
@@ -162,36 +162,36 @@ class PullerLanesTest {
             });
             List<FileEntry> smallOnes = new ArrayList<>();
             for (int i = 0; i < 20; i++) {
-                narrow.manifest.register(FilePath.of("a" + i), new byte[BULK], A);
-                smallOnes.add(narrow.manifest.register(FilePath.of("b" + i), new byte[1], A));
+                limitedNode.manifest.register(FilePath.of("a" + i), new byte[BULK], A);
+                smallOnes.add(limitedNode.manifest.register(FilePath.of("b" + i), new byte[1], A));
             }
-            narrow.started();
-            narrow.scheduler.schedule(LONG.dividedBy(2), () -> smallOnes.forEach(narrow::assertHere));
-            narrow.advance(LONG.multipliedBy(12));
-            assertThat(narrow.puller.stats().get(PullNumber.MISSING)).isZero();
+            limitedNode.started();
+            limitedNode.scheduler.schedule(LONG.dividedBy(2), () -> smallOnes.forEach(limitedNode::assertHere));
+            limitedNode.advance(LONG.multipliedBy(12));
+            assertThat(limitedNode.puller.stats().get(PullNumber.MISSING)).isZero();
         } finally {
-            narrow.close();
+            limitedNode.close();
         }
     }
 
     @Test
-    void oneKindAloneNeverHasMoreWorkersThanTheSettingSays() {
+    void largeFilesAloneUseNoMoreThanTheConfiguredNumberOfWorkers() {
         node.started();
-        isSlowWith(bulk);
+        delayFetchesOf(bulk);
         for (int i = 0; i < 5 * WORKERS; i++) {
             register(bulk, BULK);
         }
         node.run();
         node.advance(LONG.multipliedBy(20));
         bulk.forEach(node::assertHere);
-        assertThat(mostAtOnce).isEqualTo(WORKERS);
+        assertThat(maxConcurrentFetches).isEqualTo(WORKERS);
     }
 
     @Test
-    void bothKindsTogetherHaveOneMore() {
+    void smallAndLargeFilesTogetherUseOneWorkerMoreThanConfigured() {
         node.started();
         List<FileEntry> all = new ArrayList<>();
-        isSlowWith(all);
+        delayFetchesOf(all);
         for (int i = 0; i < 5 * WORKERS; i++) {
             all.add(register(bulk, BULK));
             all.add(register(small, 1));
@@ -200,12 +200,15 @@ class PullerLanesTest {
         node.advance(LONG.multipliedBy(60));
         small.forEach(node::assertHere);
         bulk.forEach(node::assertHere);
-        assertThat(mostAtOnce).isEqualTo(WORKERS + 1);
+        assertThat(maxConcurrentFetches).isEqualTo(WORKERS + 1);
     }
 
-    /** The origin is gone, and each file has another first peer. A batch that is taken apart must not be mixed again. */
+    /**
+     * The files have different preferred peers, as when their origin is down. Once a batch has been split by peer, its
+     * files must not be mixed and split again.
+     */
     @Test
-    void aFileIsTakenTwiceAtMostBeforeItsPeerIsAsked() {
+    void groupingFilesByPeerLooksUpThePeersOfEachFileAtMostTwice() {
         List<NodeId> peers = List.of(A, OneNode.B, NodeId.of("c"), NodeId.of("d"), NodeId.of("e"));
         Map<FilePath, Integer> lookups = new HashMap<>();
         node.resolver = path -> {
@@ -245,16 +248,16 @@ class PullerLanesTest {
 
     @Test
     void aHiddenFileIsPulledDespiteTheFilterAndCausesNoEvent() {
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
+        try (OneNode filteredNode = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
             byte[] content = OneNode.content("part");
-            picky.fetcher.has(A, content);
-            picky.heard.clear();
+            filteredNode.fetcher.has(A, content);
+            filteredNode.heard.clear();
 
-            FileEntry entry = picky.manifest.register(FilePath.of(FilePath.HIDDEN_PREFIX + "part"), content, A);
-            picky.run();
+            FileEntry entry = filteredNode.manifest.register(FilePath.of(FilePath.HIDDEN_PREFIX + "part"), content, A);
+            filteredNode.run();
 
-            picky.assertHere(entry);
-            assertThat(picky.heard).isEmpty();
+            filteredNode.assertHere(entry);
+            assertThat(filteredNode.heard).isEmpty();
         }
     }
 }

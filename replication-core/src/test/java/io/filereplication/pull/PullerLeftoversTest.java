@@ -18,7 +18,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A deleted file loses its path although the journal and the disk disagree. The files of other programs stay. */
+/**
+ * A deleted file is removed from its path even if the journal and the disk disagree. Files that other programs wrote
+ * are not removed.
+ */
 class PullerLeftoversTest {
     private static final byte[] OLD = content("old");
     private static final byte[] NEW = content("new");
@@ -77,7 +80,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void theJournalIsLostAndTheDeleteIsAppliedBeforeTheSessionOpens() {
+    void aDeleteReplayedAtStartupRemovesTheFileEvenIfTheJournalIsLost() {
         restart(withoutJournal(), 0, entry);
         delete();
         catchUp();
@@ -85,7 +88,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void theJournalIsLostAndTheDeleteOvertakesTheHashing() {
+    void aDeleteRemovesAFileThatWasNotYetHashedAfterTheJournalWasLost() {
         restart(withoutJournal(), 0, entry);
         node.puller.pause();
         catchUp();
@@ -95,7 +98,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void theJournalIsOlderThanTheFiles() {
+    void aDeleteRemovesTheFileEvenIfTheJournalIsOlderThanTheFile() {
         MemoryDisk disk = node.files.disk.now();
         FileEntry newer = pull(NEW);
         disk.place(PATH, NEW);
@@ -107,7 +110,7 @@ class PullerLeftoversTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void theJournalIsLostAndThePathIsDeletedTwice(boolean hasSecondVersion) {
+    void aPathThatIsDeletedTwiceIsRemovedEvenIfTheJournalIsLost(boolean hasSecondVersion) {
         MemoryDisk disk = withoutJournal();
         if (hasSecondVersion) {
             disk.place(PATH, NEW);
@@ -121,7 +124,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void anotherContentAtTheDeletedPathStays() {
+    void aDeleteDoesNotRemoveAnUnknownFileWithDifferentContent() {
         MemoryDisk disk = withoutJournal();
         disk.place(PATH, NEW);
         restart(disk, 0, entry);
@@ -130,9 +133,12 @@ class PullerLeftoversTest {
         assertThat(node.files.read(PATH)).isEqualTo(NEW);
     }
 
-    /** Somebody is about to register the file again. The replayed delete has had its effect already. */
+    /**
+     * The application has written the file again in order to register it. The delete was carried out before the
+     * restart, so its replay must not remove the new file.
+     */
     @Test
-    void theSameContentStaysIfItWasPlacedAfterTheRemoval() {
+    void aReplayedDeleteDoesNotRemoveAnIdenticalFileWrittenAfterTheRemoval() {
         delete();
         node.files.disk.place(PATH, OLD);
         node.files.disk.touch(PATH, Instant.EPOCH);
@@ -143,7 +149,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void theSameContentStaysIfItWasPlacedAfterTheStart() {
+    void aReplayedDeleteDoesNotRemoveAnIdenticalFileWrittenAfterStartup() {
         MemoryDisk disk = withoutJournal();
         disk.touch(PATH, Instant.ofEpochMilli(node.begunMillis).plusSeconds(1));
         restart(disk, 0, entry);
@@ -153,7 +159,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void thePublishedFilesAreRestoredFromACopyAfterTheDelete() {
+    void aDeletedFileThatReappearsFromADiskBackupIsRemovedAgain() {
         MemoryDisk copy = node.files.disk.now();
         delete();
         restart(restored(copy, PATH), 1);
@@ -162,7 +168,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void anOlderVersionIsRestoredFromACopyBeforeTheDelete() {
+    void aDeleteRemovesAnOlderVersionThatWasRestoredFromADiskBackup() {
         MemoryDisk copy = node.files.disk.now();
         FileEntry newer = pull(NEW);
         restart(restored(copy, PATH), 1, newer);
@@ -172,7 +178,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void aRestoredFileWithTheSameTimeAndOtherBytesStays() {
+    void aFileWithTheTimestampOfADeletedFileButDifferentContentIsNotRemoved() {
         MemoryDisk copy = node.files.disk.now();
         delete();
         MemoryDisk disk = restored(copy, PATH);
@@ -183,7 +189,7 @@ class PullerLeftoversTest {
     }
 
     @Test
-    void theFilesAreMovedToAnotherDiskBeforeTheDelete() {
+    void aDeleteRemovesTheFileAfterTheStorageWasMovedToAnotherDisk() {
         MemoryDisk disk = node.files.disk.kill();
         disk.moveToAnotherDisk();
         restart(disk, 0, entry);

@@ -22,7 +22,7 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Failures of liveness that the puller prevents. */
+/** Tests that the puller keeps making progress after failures, restarts and full queues. */
 class PullerLivenessTest {
     private static final byte[] CONTENT = content("some content");
     private static final int SMALL_DISK = 8 << 20;
@@ -36,7 +36,7 @@ class PullerLivenessTest {
 
     /** Guards against: a corrupt or stale origin is always asked first and blocks healthy peers. */
     @Test
-    void aCorruptOriginIsAskedLastFromThenOn() {
+    void anOriginThatSentCorruptBytesIsTriedLastInLaterAttempts() {
         node.fetcher.always(A, ScriptedFetcher.sendsWrongBytes());
         node.started();
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
@@ -47,9 +47,9 @@ class PullerLivenessTest {
         node.assertHere(entry);
     }
 
-    /** Guards against: a file is deleted during catch-up, and readiness stays closed until a restart. */
+    /** Guards against: a file is deleted during catch-up, and the node stays not ready until a restart. */
     @Test
-    void aFileDeletedDuringCatchUpDoesNotKeepReadinessClosed() {
+    void aNodeBecomesReadyWhenItsOnlyMissingFileIsDeletedDuringCatchUp() {
         node.manifest.register(PATH, CONTENT, A);
         node.started();
         node.advance(Duration.ofSeconds(20));
@@ -89,7 +89,7 @@ class PullerLivenessTest {
 
     /** After a restart, the fetch resumes at the last whole chunk. */
     @Test
-    void aRestartContinuesReceivedBytesAtTheLastWholeChunk() {
+    void afterARestartAFetchResumesAtTheLastCompleteChunk() {
         byte[] big = new byte[3 << 20];
         Arrays.fill(big, (byte) 9);
         FileEntry entry = FakeManifest.entry(PATH, big, A, new Lsn(0, 0));
@@ -105,7 +105,7 @@ class PullerLivenessTest {
 
     /** A completely received file needs no peer. */
     @Test
-    void aWholeFileIsPublishedWithoutAFetch() {
+    void aFullyReceivedPartialFileIsPublishedWithoutAFetch() {
         FileEntry entry = FakeManifest.entry(PATH, CONTENT, A, new Lsn(0, 0));
         node.files.received(entry, CONTENT);
         node.candidates.clear();
@@ -117,7 +117,7 @@ class PullerLivenessTest {
 
     /** Guards against: an entry that a full queue dropped waits for a restart. */
     @Test
-    void whatFoundNoRoomInTheQueueIsFoundByAScanWithoutARestart() {
+    void filesThatOverflowTheQueueArePulledByAScanWithoutARestart() {
         OneNode small = new OneNode(settings -> settings.queueSize(2).workers(1));
         try {
             small.started();
@@ -140,7 +140,7 @@ class PullerLivenessTest {
 
     /** The file is deleted while its pull waits for the next attempt. Its partial bytes are deleted, too. */
     @Test
-    void receivedBytesOfADeletedFileGoWithTheNextScan() {
+    void theNextScanRemovesThePartialFileOfADeletedFile() {
         byte[] big = new byte[(2 << 20) + 1];
         node.started();
         node.fetcher.has(A, big);
@@ -162,7 +162,7 @@ class PullerLivenessTest {
 
     /** The last process did not finish its deletes. */
     @Test
-    void aScanFindsDeletesOfAnEarlierProcessAndAbandonedBytes() {
+    void theFirstScanAfterARestartRemovesDeletedFilesAndAbandonedPartialFiles() {
         FileEntry deleted = FakeManifest.entry(PATH, CONTENT, A, new Lsn(2, 0));
         byte[] big = new byte[2 << 20];
         node.files.has(deleted, CONTENT);
@@ -189,7 +189,7 @@ class PullerLivenessTest {
 
     /** Guards against: retries sleep inside workers, without jitter: four bad files stall the pool. */
     @Test
-    void badFilesDoNotHoldTheWorkersWhileTheyWaitForTheirRetry() {
+    void failedPullsDoNotOccupyWorkersWhileTheyWaitForTheirRetry() {
         node.fetcher.always(
                 A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "down")));
         node.fetcher.has(B, CONTENT);
@@ -207,7 +207,7 @@ class PullerLivenessTest {
 
     /** The pauses are random. */
     @Test
-    void pausesDoubleUpToTheirCeilingAndJitter() {
+    void retryDelaysDoubleUpToTheMaximumAndHaveJitter() {
         Jitter jitter = new Jitter(new java.util.Random(1));
         Duration initial = Duration.ofMillis(500);
         Duration ceiling = Duration.ofSeconds(30);
@@ -237,7 +237,7 @@ class PullerLivenessTest {
 
     /** During replay, a file that was registered and later deleted is never fetched. */
     @Test
-    void replayedEntriesAreNotPulledOneByOne() {
+    void aFileThatIsRegisteredAndDeletedDuringLogReplayIsNeverFetched() {
         node.puller.start();
         node.run();
         node.fetcher.has(A, CONTENT);
@@ -253,7 +253,7 @@ class PullerLivenessTest {
 
     /** A scan that waits for space must not delay the scan that finds deleted files. */
     @Test
-    void aDiskThatIsFullAtTheStartIsFreedByTheFirstRemovals() {
+    void aNodeThatStartsWithAFullDiskRemovesDeletedFilesToMakeSpaceForNewOnes() {
         byte[] large = new byte[4 << 20];
         byte[] half = new byte[2 << 20];
         node.close();
@@ -279,7 +279,7 @@ class PullerLivenessTest {
 
     /** Only a scan finds expired kept files and unwanted partial files, so scans continue while the disk is full. */
     @Test
-    void whileTheDiskIsFullEveryScanLooksForWhatCanBeDropped() {
+    void scansStillCollectGarbageWhileTheDiskIsFull() {
         try (OneNode small = new OneNode(settings -> settings.queueSize(2), new MemoryDisk(SMALL_DISK))) {
             List<String> calls = new ArrayList<>();
             small.files.hook = calls::add;
@@ -297,7 +297,7 @@ class PullerLivenessTest {
 
     /** A joining node knows no members at first, and may get no event when it learns of them. */
     @Test
-    void membersThatBecomeKnownWithoutAWordAreAskedSoon() {
+    void newMembersAreTriedSoonEvenWithoutATopologyEvent() {
         node.members.clear();
         node.candidates.clear();
         node.fetcher.has(A, CONTENT);
@@ -310,9 +310,12 @@ class PullerLivenessTest {
         node.assertHere(entry);
     }
 
-    /** Each attempt overlaps a poll of the members. A retry of all pulls for each such attempt would never end. */
+    /**
+     * The members change during the first attempt, and the attempts overlap. If each of them made all pulls retry at
+     * once, the retries would never end.
+     */
     @Test
-    void overlappingAttemptsWithoutAPeerKeepTheirPauses() {
+    void concurrentAttemptsThatFindNoPeerDoNotRetryInABusyLoop() {
         int[] attempts = {0};
         node.started();
         node.resolver = path -> {
@@ -333,7 +336,7 @@ class PullerLivenessTest {
 
     /** After a long time without peers, the pauses are long. A change of members ends them at once. */
     @Test
-    void aChangeOfTheMembersWakesWhatWaits() {
+    void aMembershipChangeRetriesWaitingPullsAtOnce() {
         node.candidates.clear();
         node.fetcher.has(A, CONTENT);
         node.started();
@@ -364,7 +367,7 @@ class PullerLivenessTest {
     }
 
     @Test
-    void nobodyLooksForMembersWhileNothingWaits() {
+    void pollingForMembersStopsWhenNoPullIsWaiting() {
         node.members.clear();
         node.candidates.clear();
         node.started();
@@ -377,7 +380,7 @@ class PullerLivenessTest {
     }
 
     @Test
-    void aMembershipThatFailsLeavesNoPullBehind() {
+    void aPullIsRetriedAfterTheMembershipLookupThrows() {
         node.started();
         node.membersFailure = new IllegalStateException("expected by the test");
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
@@ -389,7 +392,7 @@ class PullerLivenessTest {
     }
 
     @Test
-    void anUnexpectedFailureToDiscardOneFileLeavesNoOtherPullBehind() {
+    void anExceptionWhileDiscardingOnePartialFileDoesNotLoseOtherPulls() {
         node.fetcher.has(A, CONTENT);
         node.started();
         node.manifest.register(PATH, CONTENT, A);
@@ -412,7 +415,7 @@ class PullerLivenessTest {
     }
 
     @Test
-    void aDoubtedFileThatFindsNoRoomIsHashedLater() throws StorageException {
+    void aSuspectFileIsVerifiedLaterIfTheQueueIsFull() throws StorageException {
         try (OneNode small = new OneNode(settings -> settings.queueSize(1))) {
             FileEntry doubted = small.manifest.register(PATH, CONTENT, A);
             small.files.has(doubted, CONTENT);
@@ -433,7 +436,7 @@ class PullerLivenessTest {
     }
 
     @Test
-    void aScanGoesOnWhenWhatItWaitsBehindIsFoundHere() {
+    void aScanBlockedByAFullQueueContinuesWhenAQueuedFileTurnsOutToBeLocal() {
         try (OneNode small = new OneNode(settings -> settings.queueSize(1))) {
             small.puller.pause();
             FileEntry first = small.manifest.register(FilePath.of("1"), CONTENT, A);
@@ -449,7 +452,7 @@ class PullerLivenessTest {
 
     /** A file that does not fit waits for space. Other files are pulled meanwhile. */
     @Test
-    void aFileThatDoesNotFitDoesNotKeepOthersFromComing() {
+    void aFileThatDoesNotFitOnTheDiskDoesNotBlockOtherFiles() {
         try (OneNode one = new OneNode(settings -> settings.workers(1), new MemoryDisk(SMALL_DISK))) {
             byte[] large = new byte[SMALL_DISK];
             one.started();

@@ -69,7 +69,7 @@ class PullerOperatingTest {
     }
 
     @Test
-    void aRetryThatBecomesDueWhilePausedIsMadeAfterwards() {
+    void aRetryThatBecomesDueWhilePausedRunsAfterResume() {
         node.started();
         node.fetcher.once(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.fetcher.once(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
@@ -85,7 +85,7 @@ class PullerOperatingTest {
     }
 
     @Test
-    void deletesGoOnWhilePaused() {
+    void deletesAreCarriedOutWhilePullingIsPaused() {
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
         node.files.has(entry, CONTENT);
         node.started();
@@ -96,7 +96,7 @@ class PullerOperatingTest {
     }
 
     @Test
-    void whatIsInFlightWhenPausedIsPublished() {
+    void aFetchThatIsRunningWhenThePullerIsPausedIsStillPublished() {
         node.started();
         node.fetcher.has(A, CONTENT);
         node.fetcher.hook = node.puller::pause;
@@ -113,30 +113,30 @@ class PullerOperatingTest {
     }
 
     @Test
-    void aClosedPullerIsDrained() throws InterruptedException {
+    void drainingAClosedPullerSucceedsAtOnce() throws InterruptedException {
         node.started();
         node.puller.close();
         assertThat(node.puller.drain(Duration.ZERO)).isTrue();
     }
 
     @Test
-    void aPutWaitsUntilItsFileIsDeletedExcludedOrMissingInASnapshot() {
+    void aPutStopsWaitingWhenItsFileIsDeletedExcludedOrAbsentFromASnapshot() {
         List<Consumer<FakeManifest>> endings = List.of(
                 manifest -> manifest.delete(PATH),
                 manifest -> manifest.registerAgain(PATH, Attributes.of(Map.of("tier", "cold"))),
                 manifest -> manifest.install(100, List.of()));
         for (Consumer<FakeManifest> ending : endings) {
-            try (OneNode picky =
+            try (OneNode filteredNode =
                     new OneNode(settings -> settings.filter((path, attributes) -> attributes.isEmpty())).started()) {
-                picky.puller.pause();
-                FileEntry entry = picky.manifest.register(PATH, CONTENT, A);
-                CompletableFuture<FileEntry> put = picky.puller.awaitPut(entry);
-                CompletableFuture<FileEntry> reader = picky.puller.awaitLocal(PATH, entry.contentLsn());
-                picky.run();
+                filteredNode.puller.pause();
+                FileEntry entry = filteredNode.manifest.register(PATH, CONTENT, A);
+                CompletableFuture<FileEntry> put = filteredNode.puller.awaitPut(entry);
+                CompletableFuture<FileEntry> reader = filteredNode.puller.awaitLocal(PATH, entry.contentLsn());
+                filteredNode.run();
                 assertThat(put).isNotDone();
 
-                ending.accept(picky.manifest);
-                picky.run();
+                ending.accept(filteredNode.manifest);
+                filteredNode.run();
 
                 assertThat(put).isCompletedWithValue(entry);
                 assertThat(reader).isNotDone();
@@ -146,7 +146,7 @@ class PullerOperatingTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void drainingWaitsForAFetchOrASwitchUntilItsTimeout(boolean isSwitching) {
+    void drainingTimesOutWhileAFetchOrAPublicationIsRunning(boolean isSwitching) {
         node.started();
         node.fetcher.has(A, CONTENT);
         boolean[] drained = {true};
@@ -174,7 +174,7 @@ class PullerOperatingTest {
     }
 
     @Test
-    void failuresNameTheFileWhyAndWhenItIsTriedAgain() {
+    void aListedFailureHasTheFileTheReasonAndTheTimeUntilTheNextRetry() {
         node.started();
         node.fetcher.always(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
@@ -198,7 +198,7 @@ class PullerOperatingTest {
     }
 
     @Test
-    void asManyFailuresAsAskedForAreListedTheOldestFirst() {
+    void failuresAreListedOldestFirstUpToTheRequestedLimit() {
         node.started();
         node.candidates.clear();
         for (int i = 0; i < 20; i++) {
@@ -211,7 +211,7 @@ class PullerOperatingTest {
     }
 
     @Test
-    void aFileWithoutRoomIsShown() {
+    void aFileThatDoesNotFitOnTheDiskAppearsInTheStatisticsAndFailures() {
         try (OneNode small = new OneNode(settings -> settings, new MemoryDisk(8 << 20))) {
             small.started();
             small.fetcher.has(A, CONTENT);

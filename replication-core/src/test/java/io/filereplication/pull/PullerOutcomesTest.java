@@ -24,7 +24,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** How the puller handles each outcome of a fetch, and its other promises. */
+/** Tests how the puller handles each outcome of a fetch, and how it removes files, verifies them and closes. */
 class PullerOutcomesTest {
     private static final byte[] CONTENT = content("some content");
     private static final int SMALL_DISK = 8 << 20;
@@ -37,7 +37,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void peersThatCannotServeAreFollowedByTheNextCandidateInTheSameAttempt() {
+    void anAttemptContinuesWithTheNextPeerIfAPeerCannotServeTheFile() {
         List<ScriptedFetcher.Reply> replies = List.of(
                 ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")),
                 ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.AUTHENTICATION, "x")),
@@ -56,7 +56,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aFileThatIsFoundAtItsPathIsReportedOnce() {
+    void aFileThatIsAlreadyAtItsPathCausesExactlyOnePublishedEvent() {
         node.started().files.disk.place(PATH, CONTENT);
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
         node.run();
@@ -71,7 +71,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aVersionIsPublishedAfterAnEarlierOneHasTakenItsKeptFile() {
+    void contentThatIsDeletedAndRegisteredAgainDuringItsPublicationEndsUpPublished() {
         byte[] other = content("other");
         node.fetcher.has(A, CONTENT);
         node.fetcher.has(A, other);
@@ -88,8 +88,11 @@ class PullerOutcomesTest {
         node.assertHere(later.get(0));
     }
 
-    /** Leaves a node that has the file of {@link OneNode#PATH}, and wants only its own files. */
-    private FileEntry putOnPickyNode() {
+    /**
+     * Replaces the node by one whose filter excludes all files, and registers a file of its own at
+     * {@link OneNode#PATH}.
+     */
+    private FileEntry putOnFilteredNode() {
         node.close();
         node = new OneNode(settings -> settings.filter((path, attributes) -> false));
         node.started().files.disk.place(PATH, CONTENT);
@@ -100,8 +103,8 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aScanRemovesADamagedFileThatNoPullWouldRepair() throws Exception {
-        putOnPickyNode();
+    void aScanRemovesADamagedFileThatTheFilterExcludes() throws Exception {
+        putOnFilteredNode();
         FileEntry excluded = node.manifest.register(PATH, CONTENT, A);
         node.run();
         node.files.disk.rot(PATH.value(), 0);
@@ -114,7 +117,7 @@ class PullerOutcomesTest {
 
     @Test
     void anExcludedFileThatCannotBeRemovedIsReported() {
-        putOnPickyNode();
+        putOnFilteredNode();
         node.files.disk.block(PATH.value()::equals);
         node.manifest.register(PATH, content("newer"), A);
         node.run();
@@ -123,7 +126,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aMismatchEndsTheAttemptAndAsksNobodyElseInIt() {
+    void aChecksumMismatchEndsTheAttemptWithoutTryingAnotherPeer() {
         node.fetcher.once(
                 A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.CHECKSUM_MISMATCH, "x")));
         node.fetcher.has(B, CONTENT);
@@ -135,7 +138,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void busyIsNoAttempt() {
+    void aBusyReplyDoesNotCountAsAFailedAttempt() {
         node.fetcher.always(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.BUSY, "x")));
         node.fetcher.always(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.BUSY, "x")));
         node.started();
@@ -149,7 +152,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aPeerThatRefusesEvenTheFirstByteIsLeftForTheNext() {
+    void theNextPeerIsTriedIfAPeerRejectsEvenOffsetZero() {
         node.fetcher.always(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.BAD_OFFSET, "x")));
         node.fetcher.has(B, CONTENT);
         node.started();
@@ -160,7 +163,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aFileIsRemovedFromADiskWithoutAFreeByte() {
+    void aDeleteSucceedsOnACompletelyFullDisk() {
         node.close();
         node = new OneNode(settings -> settings, new MemoryDisk(SMALL_DISK));
         FileEntry old = node.manifest.register(PATH, CONTENT, A);
@@ -174,7 +177,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aFileWithoutRoomIsTriedAgainByItself() {
+    void aPullThatLacksDiskSpaceIsRetriedAutomatically() {
         node.close();
         node = new OneNode(settings -> settings, new MemoryDisk(SMALL_DISK));
         node.started();
@@ -193,7 +196,7 @@ class PullerOutcomesTest {
 
     /** An operator who has freed space need not wait for the end of a long pause. */
     @Test
-    void aFileWithoutRoomIsTriedAtOnceWhenSomebodyAsksForACatchUp() {
+    void aRequestedCatchUpImmediatelyRetriesAPullThatLackedDiskSpace() {
         node.close();
         node = new OneNode(settings -> settings, new MemoryDisk(SMALL_DISK));
         node.started();
@@ -210,7 +213,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void anErrorOfTheStorageIsCountedAndTriedAgain() {
+    void aStorageErrorIsCountedAndThePullIsRetried() {
         for (String step :
                 List.of("lookUp", "receive", "write .filereplication/partial", "write .filereplication/journal")) {
             try (OneNode one = new OneNode()) {
@@ -237,7 +240,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aFailureThatNobodyExpectedLosesNoPull() {
+    void aPullIsRetriedAfterAnUnexpectedException() {
         for (String step : List.of("lookUp", "receive", "publish")) {
             OneNode one = new OneNode();
             try {
@@ -259,7 +262,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void smallFilesOfOnePeerShareAnExchange() {
+    void smallFilesFromTheSamePeerAreFetchedInBatches() {
         node.started();
         node.puller.pause();
         List<FileEntry> entries = new ArrayList<>();
@@ -292,33 +295,33 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aSameVersionIsNotPulledTwiceAndAnUnwantedOneNotAtAll() {
-        OneNode picky = new OneNode(
+    void duplicateExcludedAndAlreadyLocalFilesAreSkipped() {
+        OneNode filteredNode = new OneNode(
                 settings -> settings.filter((path, attributes) -> !path.value().startsWith("tmp/")));
         try {
-            picky.started();
-            picky.puller.pause();
-            FileEntry entry = picky.manifest.register(PATH, CONTENT, A);
-            picky.puller.enqueue(entry);
-            picky.manifest.register(FilePath.of("tmp/x"), CONTENT, A);
-            assertThat(picky.count("skipped_duplicate")).isEqualTo(1);
-            assertThat(picky.count("skipped_unwanted")).isEqualTo(1);
-            picky.fetcher.has(A, CONTENT);
-            picky.puller.resume();
-            picky.run();
-            picky.assertHere(entry);
-            picky.assertNotHere(FilePath.of("tmp/x"));
-            picky.puller.enqueue(entry);
-            assertThat(picky.count("skipped_local")).isEqualTo(1);
+            filteredNode.started();
+            filteredNode.puller.pause();
+            FileEntry entry = filteredNode.manifest.register(PATH, CONTENT, A);
+            filteredNode.puller.enqueue(entry);
+            filteredNode.manifest.register(FilePath.of("tmp/x"), CONTENT, A);
+            assertThat(filteredNode.count("skipped_duplicate")).isEqualTo(1);
+            assertThat(filteredNode.count("skipped_unwanted")).isEqualTo(1);
+            filteredNode.fetcher.has(A, CONTENT);
+            filteredNode.puller.resume();
+            filteredNode.run();
+            filteredNode.assertHere(entry);
+            filteredNode.assertNotHere(FilePath.of("tmp/x"));
+            filteredNode.puller.enqueue(entry);
+            assertThat(filteredNode.count("skipped_local")).isEqualTo(1);
         } finally {
-            picky.close();
+            filteredNode.close();
         }
     }
 
     /** An operator has a day to undo a mistaken delete. */
     @Test
     @Tag("slow")
-    void manyFilesAreRemovedInOneSwitchAndEachCanBeRestored() throws Exception {
+    void manyFilesAreRemovedWithOneJournalWriteAndEachCanBeRestored() throws Exception {
         List<FilePath> paths = new ArrayList<>();
         for (int i = 0; i < 300; i++) {
             byte[] content = content("content " + i);
@@ -351,7 +354,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void theApplicationHearsOfReplacedAndRemovedFiles() {
+    void theApplicationIsNotifiedOfReplacedAndRemovedFiles() {
         FilePath below = FilePath.of("a/b");
         node.started();
         node.fetcher.has(A, CONTENT);
@@ -377,7 +380,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void nothingIsRemovedWhileTheManifestIsNotSettled() {
+    void noFileIsRemovedWhileTheManifestIsLoadingASnapshot() {
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
         node.files.has(entry, CONTENT);
         node.started();
@@ -402,7 +405,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void lostRecordsCostAHashAndNoFetch() {
+    void intactFilesThatAreMissingFromTheJournalAreHashedInsteadOfFetched() {
         List<FileEntry> entries = new ArrayList<>();
         for (int i = 0; i < 50; i++) {
             entries.add(node.manifest.register(FilePath.of("f" + i), content("c" + i), SELF));
@@ -415,7 +418,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aFileThatIsDeletedWhileItIsHashedDoesNotStay() {
+    void aFileThatIsDeletedWhileItIsHashedIsNotPublished() {
         node.started();
         node.advance(Duration.ofSeconds(5));
         node.files.write(PATH, CONTENT);
@@ -447,7 +450,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aRequestedVerificationGoesFirst() {
+    void theMostRecentlyRequestedVerificationRunsFirst() {
         List<FileEntry> entries = new ArrayList<>();
         for (int i = 0; i < 3; i++) {
             node.files.write(FilePath.of("f" + i), CONTENT);
@@ -466,7 +469,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aDoubtedFileCountsAsMissingOnlyOnceItWasFoundToBeSomethingElse() {
+    void aSuspectFileCountsAsMissingOnlyAfterItsVerificationFails() {
         FileEntry entry = node.manifest.register(PATH, CONTENT, SELF);
         node.files.has(entry, CONTENT);
         node.started();
@@ -485,7 +488,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void theScrubFindsRotAndRepairsItFromAPeerAtTheOriginToo() {
+    void theScrubRepairsACorruptFileFromAPeerEvenOnItsOrigin() {
         FileEntry entry = node.manifest.register(PATH, CONTENT, SELF);
         node.files.has(entry, CONTENT);
         node.started();
@@ -497,7 +500,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void aPausedPullerPullsNothingAndStillRemoves() {
+    void aPausedPullerPullsNothingButStillRemovesDeletedFiles() {
         FileEntry old = node.manifest.register(PATH, CONTENT, A);
         node.files.has(old, CONTENT);
         node.started();
@@ -514,7 +517,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void whoWaitsForAFileHearsWhenItIsHere() {
+    void awaitLocalCompletesWhenTheRequestedVersionIsPublished() {
         node.started();
         CompletableFuture<FileEntry> early = node.puller.awaitLocal(PATH, new Lsn(0, 0));
         CompletableFuture<FileEntry> later = node.puller.awaitLocal(PATH, new Lsn(1, 0));
@@ -532,7 +535,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void closingLeavesPartialBytesAndDoesNothingAfterwards() {
+    void aClosedPullerKeepsItsPartialFilesAndStartsNoFetch() {
         byte[] big = new byte[(2 << 20) + 1];
         node.started();
         node.fetcher.has(A, big);
@@ -595,7 +598,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void oneChangeBringsItsPutsAndRemovesItsDeletes() {
+    void aChangePublishesItsNewFilesAndRemovesItsDeletedFiles() {
         node.started();
         node.fetcher.has(A, CONTENT);
         FileEntry old = node.manifest.register(FilePath.of("old"), CONTENT, A);
@@ -637,7 +640,7 @@ class PullerOutcomesTest {
     }
 
     @Test
-    void waitingPullsBeyondTheirBoundAreLeftToAScan() {
+    void failedPullsThatOverflowTheRetryListAreRecoveredByAScan() {
         OneNode small = new OneNode(settings -> settings.waitingSize(2));
         try {
             List<FileEntry> entries = new ArrayList<>();

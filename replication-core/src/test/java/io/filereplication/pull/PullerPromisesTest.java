@@ -22,7 +22,7 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Promises of the puller about retries, unreadable files, a full scheduler, and filters. */
+/** Tests the puller's guarantees about retries, unreadable files, a full scheduler, and filters. */
 class PullerPromisesTest {
     private static final byte[] CONTENT = content("some content");
     private static final byte[] BULK = new byte[(1 << 20) + 1];
@@ -41,7 +41,7 @@ class PullerPromisesTest {
     }
 
     @Test
-    void whatHasFailedIsTriedAgainWithPausesThatGrowUpToTheirCeiling() {
+    void aFailedPullIsRetriedWithDelaysThatGrowUpToTheMaximum() {
         node.fetcher.always(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.fetcher.always(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.started();
@@ -60,7 +60,7 @@ class PullerPromisesTest {
     }
 
     @Test
-    void busyPeersMakeThePausesLongerButNeverLongerThanTheCeiling() {
+    void retryDelaysAfterBusyRepliesNeverExceedTheMaximumBackoff() {
         node.fetcher.always(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.BUSY, "x")));
         node.fetcher.always(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.BUSY, "x")));
         node.started();
@@ -74,7 +74,7 @@ class PullerPromisesTest {
     }
 
     @Test
-    void aPullThatIsResumedAfterFailuresCountsThemNoMore() {
+    void aPullThatSucceedsOnRetryIsNotListedAsFailed() {
         node.fetcher.once(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.fetcher.once(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.fetcher.has(A, CONTENT);
@@ -86,7 +86,7 @@ class PullerPromisesTest {
     }
 
     @Test
-    void whatEveryMemberHasAnsweredNotFoundForIsNamedUntilSomebodyHasIt() {
+    void aFileThatEveryMemberLacksIsListedAsUnavailableUntilOneHasIt() {
         node.started();
         FileEntry entry = node.manifest.register(PATH, CONTENT, A);
         node.run();
@@ -99,7 +99,7 @@ class PullerPromisesTest {
     }
 
     @Test
-    void aPeerThatCannotBeReachedMayStillHaveTheFile() {
+    void aFileIsNotListedAsUnavailableWhileAPeerIsUnreachable() {
         node.fetcher.always(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.started();
         node.manifest.register(PATH, CONTENT, A);
@@ -109,7 +109,7 @@ class PullerPromisesTest {
 
     /** Peers answer <em>busy</em> while they verify their own copies. The local file may be good and is read again. */
     @Test
-    void aFileThatCouldNotBeReadIsLookedAtAgainAlsoWhilePeersAreBusy() {
+    void anUnreadableLocalFileIsReadAgainEvenWhilePeersAreBusy() {
         node.fetcher.always(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.BUSY, "x")));
         node.fetcher.always(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.BUSY, "x")));
         node.files.write(PATH, CONTENT);
@@ -145,7 +145,7 @@ class PullerPromisesTest {
 
     /** The scheduler can refuse any task. No running or waiting pull is lost. */
     @Test
-    void noPullIsForgottenWhenAWorkerFindsNoRoomInTheScheduler() {
+    void noPullIsLostWhenTheSchedulerRejectsATask() {
         for (int accepted = 0; accepted < 12; accepted++) {
             try (OneNode one = new OneNode(settings -> settings)) {
                 one.started();
@@ -167,7 +167,7 @@ class PullerPromisesTest {
     }
 
     @Test
-    void noLaneStopsForEverWhenItFindsNoRoomInTheScheduler() {
+    void removalsAndScansContinueAfterTheSchedulerRejectsATask() {
         for (int accepted = 0; accepted < 12; accepted++) {
             try (OneNode one = new OneNode(settings -> settings)) {
                 one.started();
@@ -185,7 +185,7 @@ class PullerPromisesTest {
     }
 
     @Test
-    void nobodyWaitsForEverForAFileWhenTheSchedulerHasNoRoomOnce() {
+    void awaitLocalCompletesEvenIfTheSchedulerRejectsATask() {
         for (int accepted = 0; accepted < 12; accepted++) {
             try (OneNode one = new OneNode(settings -> settings)) {
                 one.started();
@@ -201,118 +201,121 @@ class PullerPromisesTest {
     }
 
     @Test
-    void aFilterThatFailsWantsEverything() {
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> {
+    void aFileIsPulledIfTheFilterThrows() {
+        try (OneNode filteredNode = new OneNode(settings -> settings.filter((path, attributes) -> {
             throw new IllegalStateException("expected by the test");
         }))) {
-            picky.started();
-            picky.fetcher.has(A, CONTENT);
-            FileEntry entry = picky.manifest.register(PATH, CONTENT, A);
-            picky.run();
-            picky.assertHere(entry);
+            filteredNode.started();
+            filteredNode.fetcher.has(A, CONTENT);
+            FileEntry entry = filteredNode.manifest.register(PATH, CONTENT, A);
+            filteredNode.run();
+            filteredNode.assertHere(entry);
         }
     }
 
     @Test
-    void newAttributesBeginAndEndAPullButRemoveNoPublishedFile() {
+    void anAttributeUpdateCanStartOrCancelAPullButNeverRemovesAPublishedFile() {
         Attributes hot = Attributes.of(Map.of("tier", "hot"));
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> attributes.equals(hot)))) {
-            picky.started();
-            picky.manifest.register(PATH, CONTENT, A);
-            picky.manifest.registerAgain(PATH, hot);
-            picky.run();
-            assertThat(picky.puller.failures(1)).hasSize(1);
+        try (OneNode filteredNode =
+                new OneNode(settings -> settings.filter((path, attributes) -> attributes.equals(hot)))) {
+            filteredNode.started();
+            filteredNode.manifest.register(PATH, CONTENT, A);
+            filteredNode.manifest.registerAgain(PATH, hot);
+            filteredNode.run();
+            assertThat(filteredNode.puller.failures(1)).hasSize(1);
 
-            picky.manifest.registerAgain(PATH, Attributes.NONE);
-            assertThat(picky.puller.failures(1)).isEmpty();
+            filteredNode.manifest.registerAgain(PATH, Attributes.NONE);
+            assertThat(filteredNode.puller.failures(1)).isEmpty();
 
-            picky.fetcher.has(A, CONTENT);
-            FileEntry entry = picky.manifest.registerAgain(PATH, hot);
-            picky.run();
-            picky.assertHere(entry);
+            filteredNode.fetcher.has(A, CONTENT);
+            FileEntry entry = filteredNode.manifest.registerAgain(PATH, hot);
+            filteredNode.run();
+            filteredNode.assertHere(entry);
 
-            picky.manifest.registerAgain(PATH, Attributes.NONE);
-            picky.run();
-            picky.assertHere(entry);
+            filteredNode.manifest.registerAgain(PATH, Attributes.NONE);
+            filteredNode.run();
+            filteredNode.assertHere(entry);
         }
     }
 
     @Test
-    void aPutOfWhatOthersHaveRegisteredAndIsNotWantedHereLeavesNothingBehind() {
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
-            picky.started();
-            PendingFile lost = picky.files.put(PATH, CONTENT);
-            FileEntry theirs = picky.manifest.register(PATH, CONTENT, A);
-            FileEntry own = picky.manifest.register(FilePath.of("own"), CONTENT, SELF);
-            PendingFile won = picky.files.put(own.path(), CONTENT);
-            picky.run();
-            assertThat(picky.puller.wants(theirs)).isFalse();
-            assertThat(picky.puller.wants(own)).isTrue();
-            picky.assertNotHere(PATH);
-            picky.assertHere(own);
-            assertThat(picky.files.kept()).hasSize(2);
+    void aLocalPutIsDiscardedIfAnotherNodeRegisteredTheFileAndTheFilterExcludesIt() {
+        try (OneNode filteredNode = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
+            filteredNode.started();
+            PendingFile lost = filteredNode.files.put(PATH, CONTENT);
+            FileEntry remoteEntry = filteredNode.manifest.register(PATH, CONTENT, A);
+            FileEntry own = filteredNode.manifest.register(FilePath.of("own"), CONTENT, SELF);
+            PendingFile won = filteredNode.files.put(own.path(), CONTENT);
+            filteredNode.run();
+            assertThat(filteredNode.puller.wants(remoteEntry)).isFalse();
+            assertThat(filteredNode.puller.wants(own)).isTrue();
+            filteredNode.assertNotHere(PATH);
+            filteredNode.assertHere(own);
+            assertThat(filteredNode.files.kept()).hasSize(2);
             lost.close();
             won.close();
-            assertThat(picky.files.kept()).as("until the link is durable").hasSize(1);
-            picky.advance(Duration.ofMinutes(1));
-            assertThat(picky.files.kept()).isEmpty();
-            picky.assertHere(own);
+            assertThat(filteredNode.files.kept())
+                    .as("until the link is durable")
+                    .hasSize(1);
+            filteredNode.advance(Duration.ofMinutes(1));
+            assertThat(filteredNode.files.kept()).isEmpty();
+            filteredNode.assertHere(own);
         }
     }
 
     /** The new file is unwanted here, so no new file would ever replace the outdated copy. */
     @Test
-    void anOwnFileThatOthersReplaceByAnUnwantedOneIsRemovedAndCanBeRestored() {
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
+    void aLocallyPutFileMovesToTheTrashWhenAnExcludedVersionReplacesIt() {
+        try (OneNode filteredNode = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
             FileEntry own = FakeManifest.entry(PATH, CONTENT, SELF, new Lsn(0, 0));
-            picky.files.has(own, CONTENT);
-            picky.manifest.install(0, List.of(own));
-            picky.started();
-            picky.advance(Duration.ofMinutes(1));
-            picky.assertHere(own);
-            picky.manifest.register(PATH, content("theirs"), A);
-            picky.run();
-            picky.assertNotHere(PATH);
-            assertThat(picky.files.files().deleted(""))
+            filteredNode.files.has(own, CONTENT);
+            filteredNode.manifest.install(0, List.of(own));
+            filteredNode.started();
+            filteredNode.advance(Duration.ofMinutes(1));
+            filteredNode.assertHere(own);
+            filteredNode.manifest.register(PATH, content("theirs"), A);
+            filteredNode.run();
+            filteredNode.assertNotHere(PATH);
+            assertThat(filteredNode.files.files().deleted(""))
                     .extracting(DeletedFile::entry)
                     .containsExactly(own);
-            assertThat(picky.heard).contains("removed " + own.version());
-            assertThat(picky.fetcher.asked).isEmpty();
+            assertThat(filteredNode.heard).contains("removed " + own.version());
+            assertThat(filteredNode.fetcher.asked).isEmpty();
         }
     }
 
     @Test
-    void aScanFindsAnOwnFileThatWasReplacedByAnUnwantedOneWhileNobodyListened() {
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
+    void aScanRemovesALocallyPutFileThatAnExcludedVersionReplacedDuringDowntime() {
+        try (OneNode filteredNode = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
             FileEntry own = FakeManifest.entry(PATH, CONTENT, SELF, new Lsn(0, 0));
-            FileEntry theirs = FakeManifest.entry(PATH, content("theirs"), A, new Lsn(3, 0));
-            picky.files.has(own, CONTENT);
-            picky.manifest.install(3, List.of(theirs));
-            picky.puller.start();
-            picky.advance(Duration.ofMinutes(1));
-            picky.assertStillThere(PATH);
-            picky.openSession();
-            picky.assertNotHere(PATH);
+            FileEntry remoteEntry = FakeManifest.entry(PATH, content("theirs"), A, new Lsn(3, 0));
+            filteredNode.files.has(own, CONTENT);
+            filteredNode.manifest.install(3, List.of(remoteEntry));
+            filteredNode.puller.start();
+            filteredNode.advance(Duration.ofMinutes(1));
+            filteredNode.assertStillThere(PATH);
+            filteredNode.openSession();
+            filteredNode.assertNotHere(PATH);
         }
     }
 
     @Test
-    void anOwnFileStaysWhenOthersRegisterItsContentAnewOrItIsPutAgain() {
-        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
+    void aLocallyPutFileStaysDespiteTheFilterIfItIsRegisteredUnchangedOrPutAgain() {
+        try (OneNode filteredNode = new OneNode(settings -> settings.filter((path, attributes) -> false))) {
             FileEntry own = FakeManifest.entry(PATH, CONTENT, SELF, new Lsn(0, 0));
             FileEntry sameAgain = FakeManifest.entry(PATH, CONTENT, A, new Lsn(3, 0));
-            picky.files.has(own, CONTENT);
-            picky.manifest.install(3, List.of(sameAgain));
-            picky.started();
-            picky.advance(Duration.ofMinutes(1));
-            picky.assertStillThere(PATH);
+            filteredNode.files.has(own, CONTENT);
+            filteredNode.manifest.install(3, List.of(sameAgain));
+            filteredNode.started();
+            filteredNode.advance(Duration.ofMinutes(1));
+            filteredNode.assertStillThere(PATH);
 
-            picky.manifest.register(PATH, content("theirs"), A);
-            picky.files.put(PATH, content("mine again"));
-            FileEntry mine = picky.manifest.register(PATH, content("mine again"), SELF);
-            picky.advance(Duration.ofMinutes(1));
-            picky.assertHere(mine);
-            assertThat(picky.removed).isEmpty();
+            filteredNode.manifest.register(PATH, content("theirs"), A);
+            filteredNode.files.put(PATH, content("mine again"));
+            FileEntry mine = filteredNode.manifest.register(PATH, content("mine again"), SELF);
+            filteredNode.advance(Duration.ofMinutes(1));
+            filteredNode.assertHere(mine);
+            assertThat(filteredNode.removed).isEmpty();
         }
     }
 }

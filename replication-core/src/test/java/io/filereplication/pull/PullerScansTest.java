@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Test;
 /** When the puller starts a scan for entries that did not fit into its queues. The clock stands still unless a test advances it. */
 class PullerScansTest {
     private static final byte[] CONTENT = content("some content");
-    /** Longest time between a deferral and the next scan. */
+    /** The longest time between an overflow of the queue and the next scan. */
     private static final Duration PAUSE = Duration.ofSeconds(1);
 
     private final OneNode node =
@@ -53,7 +53,7 @@ class PullerScansTest {
     }
 
     @Test
-    void aBurstLargerThanTheQueueIsPulledAfterAPauseThatDoesNotGrow() {
+    void eachBurstThatOverflowsTheQueueIsPulledWithinASecond() {
         node.fetcher.has(A, CONTENT);
         node.started();
         for (int burst = 0; burst < 10; burst++) {
@@ -67,7 +67,7 @@ class PullerScansTest {
     }
 
     @Test
-    void aBurstCostsNoStatOfThePublishedFiles() {
+    void theScanAfterAQueueOverflowDoesNotStatPublishedFiles() {
         node.fetcher.has(A, CONTENT);
         node.started();
         register(100);
@@ -84,7 +84,7 @@ class PullerScansTest {
     }
 
     @Test
-    void aRequestedScanFindsADeletedFileAlsoIfItIsMergedWithOneForABurst() {
+    void aRequestedScanFindsAFileMissingFromDiskEvenIfMergedWithAnOverflowScan() {
         startWithOneFile();
         node.files.disk.remove(registered.get(0).path());
 
@@ -96,7 +96,7 @@ class PullerScansTest {
     }
 
     @Test
-    void aDeletedFileThatAReaderNeedsWhileTheQueueIsFullIsFetchedAgain() {
+    void aFileMissingFromDiskIsFetchedForAReaderEvenIfTheQueueWasFull() {
         startWithOneFile();
         node.files.disk.remove(registered.get(0).path());
 
@@ -108,7 +108,7 @@ class PullerScansTest {
     }
 
     @Test
-    void aScanForABurstDoesNotEndTheCheckOfADeletedFile() {
+    void anOverflowScanDoesNotCancelTheVerificationOfAFileMissingFromDisk() {
         node.fetcher.has(A, CONTENT);
         node.started();
         register(2);
@@ -133,7 +133,7 @@ class PullerScansTest {
 
     /** A scan is useless while the queue is full and pulls are paused. */
     @Test
-    void whilePullingIsPausedNoScanFollowsAnother() {
+    void queueOverflowsStartNoFurtherScanWhilePullingIsPaused() {
         node.fetcher.has(A, CONTENT);
         node.started();
         node.puller.pause();
@@ -152,7 +152,7 @@ class PullerScansTest {
 
     /** The postponed removal is repeated without a scan. */
     @Test
-    void aRemovalThatIsPutOffTakesNoScan() {
+    void aPostponedRemovalIsRetriedWithoutAScan() {
         startWithOneFile();
         long scans = node.count("catch_up_scans");
         FilePath path = registered.get(0).path();
@@ -169,7 +169,7 @@ class PullerScansTest {
     }
 
     @Test
-    void whatIsDeferredWhileAScanRunsIsFoundByTheNext() {
+    void filesThatOverflowTheQueueDuringAScanAreFoundByTheNextScan() {
         node.fetcher.has(A, CONTENT);
         node.fetcher.hook = () -> register(registered.size() < 500 ? 20 : 0);
         node.started();
@@ -185,7 +185,7 @@ class PullerScansTest {
      * The scan after an installed snapshot starts as soon as the manifest is ready. Long pauses of failed files do not delay this scan.
      */
     @Test
-    void theScanAfterASnapshotWaitsForTheManifestOnly() {
+    void theScanAfterASnapshotStartsAsSoonAsTheManifestIsLoaded() {
         node.started();
         register(20);
         node.advance(Duration.ofMinutes(5));
@@ -201,7 +201,7 @@ class PullerScansTest {
     }
 
     @Test
-    void whatNobodyHasAndFindsNoRoomToWaitIsTriedEverMoreSeldom() {
+    void scansBackOffWhileUnavailableFilesOverflowTheRetryList() {
         node.started();
         register(20);
         node.advance(Duration.ofMinutes(5));

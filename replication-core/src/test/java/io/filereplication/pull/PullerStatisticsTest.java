@@ -27,31 +27,31 @@ import org.junit.jupiter.api.Test;
 class PullerStatisticsTest {
     private static final byte[] CONTENT = content("some content");
 
-    private final List<String> told = new ArrayList<>();
+    private final List<String> recorded = new ArrayList<>();
     private final PullTimings timings = new PullTimings() {
         @Override
-        public void waitedInQueue(Duration took) {
-            told.add("queue " + took.toSeconds());
+        public void waitedInQueue(Duration elapsed) {
+            recorded.add("queue " + elapsed.toSeconds());
         }
 
         @Override
-        public void fetched(NodeId peer, int files, long bytes, Duration took) {
-            told.add("fetch " + peer + " " + files + " " + bytes + " " + took.toSeconds());
+        public void fetched(NodeId peer, int files, long bytes, Duration elapsed) {
+            recorded.add("fetch " + peer + " " + files + " " + bytes + " " + elapsed.toSeconds());
         }
 
         @Override
-        public void verified(long bytes, Duration took) {
-            told.add("verify " + bytes);
+        public void verified(long bytes, Duration elapsed) {
+            recorded.add("verify " + bytes);
         }
 
         @Override
-        public void published(long bytes, Duration took) {
-            told.add("publish " + bytes + " " + took.toSeconds());
+        public void published(long bytes, Duration elapsed) {
+            recorded.add("publish " + bytes + " " + elapsed.toSeconds());
         }
 
         @Override
-        public void registeredToPublished(Duration took) {
-            told.add("registered " + took.toSeconds());
+        public void registeredToPublished(Duration elapsed) {
+            recorded.add("registered " + elapsed.toSeconds());
         }
     };
 
@@ -77,7 +77,7 @@ class PullerStatisticsTest {
         node.advance(Duration.ofSeconds(2));
         node.puller.resume();
         node.run();
-        assertThat(told)
+        assertThat(recorded)
                 .containsExactly(
                         "queue 2",
                         "fetch a 1 " + CONTENT.length + " 3",
@@ -86,51 +86,51 @@ class PullerStatisticsTest {
     }
 
     @Test
-    void theWaitOfALaterAttemptDoesNotContainThePauseBeforeIt() {
+    void theQueueTimeOfARetryExcludesItsBackoffDelay() {
         node.started();
         node.fetcher.once(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.fetcher.once(B, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.fetcher.has(A, CONTENT);
         node.manifest.register(PATH, CONTENT, A);
         node.advance(Duration.ofSeconds(5));
-        assertThat(told).filteredOn(step -> step.startsWith("queue")).containsExactly("queue 0", "queue 0");
+        assertThat(recorded).filteredOn(step -> step.startsWith("queue")).containsExactly("queue 0", "queue 0");
     }
 
     @Test
-    void whatLiesHereAndIsHashedIsTimedAsVerifying() {
+    void hashingLocalAndPartialFilesIsRecordedAsVerificationTime() {
         byte[] big = new byte[(1 << 20) + 1];
-        FileEntry begun = FakeManifest.entry(PATH, big, A, new Lsn(0, 0));
+        FileEntry partlyReceived = FakeManifest.entry(PATH, big, A, new Lsn(0, 0));
         FileEntry unknown = FakeManifest.entry(FilePath.of("unknown"), CONTENT, A, new Lsn(1, 0));
-        node.files.received(begun, Arrays.copyOf(big, 1 << 20));
+        node.files.received(partlyReceived, Arrays.copyOf(big, 1 << 20));
         node.files.write(unknown.path(), CONTENT);
         node.fetcher.has(A, big);
-        node.manifest.install(1, List.of(begun, unknown));
+        node.manifest.install(1, List.of(partlyReceived, unknown));
         node.started();
-        assertThat(told)
+        assertThat(recorded)
                 .filteredOn(step -> step.startsWith("verify"))
                 .containsExactlyInAnyOrder("verify " + (1 << 20), "verify " + CONTENT.length);
     }
 
     @Test
-    void onlyWhatWasHeardOfIsTimedFromItsRegistration() {
+    void theLatencySinceRegistrationIsNotRecordedForFilesFoundByAScan() {
         FileEntry scanned = FakeManifest.entry(PATH, CONTENT, A, new Lsn(0, 0));
         node.fetcher.has(A, CONTENT);
         node.manifest.install(0, List.of(scanned));
         node.started();
         node.assertHere(scanned);
-        assertThat(told).noneMatch(step -> step.startsWith("registered"));
+        assertThat(recorded).noneMatch(step -> step.startsWith("registered"));
     }
 
     @Test
-    void timingsThatThrowChangeNothing() {
+    void aTimingCallbackThatThrowsDoesNotAffectThePull() {
         PullTimings broken = new PullTimings() {
             @Override
-            public void waitedInQueue(Duration took) {
+            public void waitedInQueue(Duration elapsed) {
                 throw new IllegalStateException("expected by the test");
             }
 
             @Override
-            public void published(long bytes, Duration took) {
+            public void published(long bytes, Duration elapsed) {
                 throw new IllegalStateException("expected by the test");
             }
         };
@@ -145,7 +145,7 @@ class PullerStatisticsTest {
     }
 
     @Test
-    void lagIsTheBytesThatAreMissingAndTheAgeOfTheOldest() {
+    void theStatisticsReportTheMissingBytesAndTheAgeOfTheOldestMissingFile() {
         node.started();
         node.candidates.clear();
         assertThat(node.count("oldest_missing_age_ms")).isZero();
@@ -165,7 +165,7 @@ class PullerStatisticsTest {
     }
 
     @Test
-    void whatFoundNoRoomAgesUntilAScanHasFoundIt() {
+    void aFileThatOverflowedTheQueueCountsTowardsTheOldestMissingAge() {
         try (OneNode small = new OneNode(settings -> settings.queueSize(1))) {
             small.started();
             small.puller.pause();
@@ -184,7 +184,7 @@ class PullerStatisticsTest {
     }
 
     @Test
-    void bytesAreCountedWhileTheyCome() {
+    void thePulledBytesCounterGrowsDuringAFetch() {
         byte[] big = new byte[2 << 20];
         List<Long> seen = new ArrayList<>();
         node.fetcher.once(A, item -> {
@@ -208,7 +208,7 @@ class PullerStatisticsTest {
     }
 
     @Test
-    void everyPeerIsCountedByItself() {
+    void filesBytesAndFailuresAreCountedPerPeer() {
         node.started();
         node.fetcher.once(A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "x")));
         node.fetcher.has(B, CONTENT);
@@ -236,7 +236,7 @@ class PullerStatisticsTest {
     }
 
     @Test
-    void whoIsNoMemberAnyMoreIsNotCountedAnyMore() {
+    void theStatisticsOfARemovedMemberAreDropped() {
         node.started();
         node.fetcher.has(A, CONTENT);
         node.manifest.register(PATH, CONTENT, A);
@@ -249,14 +249,14 @@ class PullerStatisticsTest {
     }
 
     @Test
-    void onesOwnPutsAreCountedApart() {
+    void localPutsAreCountedSeparatelyFromPulledFiles() {
         node.started();
         node.files.put(PATH, CONTENT);
         node.manifest.register(PATH, CONTENT, SELF);
         node.run();
         assertThat(node.count("published_local")).isEqualTo(1);
         assertThat(node.count("pulled")).isZero();
-        assertThat(told).noneMatch(step -> step.startsWith("registered"));
+        assertThat(recorded).noneMatch(step -> step.startsWith("registered"));
 
         FileEntry lost = node.manifest.register(FilePath.of("lost here"), content("lost"), SELF);
         node.fetcher.has(A, content("lost"));

@@ -86,7 +86,7 @@ class PullerThreadsTest {
         public void close() {}
     }
 
-    /** A peer that has every file of zeros. */
+    /** A peer that can send any file whose content is all zeros. */
     private static class ZerosFetcher implements Fetcher {
         @Override
         public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
@@ -145,7 +145,7 @@ class PullerThreadsTest {
 
     /** Closing the puller ends a fetch at once, and never delays the apply thread. */
     @Test
-    void closingEndsAStuckFetchAtOnceWhileTheApplyThreadGoesOn() throws InterruptedException {
+    void closingEndsAStuckFetchAtOnceWithoutBlockingTheApplyThread() throws InterruptedException {
         manifest.listener(puller);
         puller.start();
         ready.await();
@@ -164,9 +164,9 @@ class PullerThreadsTest {
     }
 
     @Test
-    void drainingWaitsForWhatIsInFlight() throws Exception {
+    void drainingWaitsForARunningFetch() throws Exception {
         SlowFetcher slow = new SlowFetcher();
-        FakeManifest news = new FakeManifest();
+        FakeManifest testManifest = new FakeManifest();
         CountDownLatch caughtUp = new CountDownLatch(1);
         FileEvents events = new FileEvents() {
             @Override
@@ -175,11 +175,15 @@ class PullerThreadsTest {
             }
         };
         try (Puller other = new Puller(
-                PullerConfig.defaults().selfNodeId(SELF).build(), news, files(news), onlyA(slow), host(events))) {
-            news.listener(other);
+                PullerConfig.defaults().selfNodeId(SELF).build(),
+                testManifest,
+                files(testManifest),
+                onlyA(slow),
+                host(events))) {
+            testManifest.listener(other);
             other.start();
             caughtUp.await();
-            news.register(PATH, content("x"), A);
+            testManifest.register(PATH, content("x"), A);
             slow.asked.await();
             assertThat(other.drain(Duration.ofMillis(20))).isFalse();
             slow.mayAnswer.countDown();
@@ -194,7 +198,7 @@ class PullerThreadsTest {
         int batches = 4;
         Set<Thread> fetched = ConcurrentHashMap.newKeySet();
         CountDownLatch allBegun = new CountDownLatch(batches);
-        Fetcher inStep = new ZerosFetcher() {
+        Fetcher lockstepFetcher = new ZerosFetcher() {
             @Override
             public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
                 allBegun.countDown();
@@ -204,8 +208,9 @@ class PullerThreadsTest {
                 return outcomes;
             }
         };
-        FakeManifest news = new FakeManifest();
-        WatchedStore store = new WatchedStore(new MemoryDisk(), news, entry -> true, scheduler, InstantSource.system());
+        FakeManifest testManifest = new FakeManifest();
+        WatchedStore store =
+                new WatchedStore(new MemoryDisk(), testManifest, entry -> true, scheduler, InstantSource.system());
         AtomicInteger keeps = new AtomicInteger();
         store.hook = method -> {
             Thread self = Thread.currentThread();
@@ -217,19 +222,19 @@ class PullerThreadsTest {
         };
         try (Puller busy = new Puller(
                 PullerConfig.defaults().selfNodeId(SELF).workers(batches).build(),
-                news,
+                testManifest,
                 store.files(),
-                onlyA(inStep),
+                onlyA(lockstepFetcher),
                 host(FileEvents.NONE))) {
-            news.listener(busy);
+            testManifest.listener(busy);
             busy.start();
             await().atMost(Duration.ofSeconds(30)).until(busy::fullyCaughtUp);
             busy.pause();
             for (int i = 1; i <= 16 * batches; i++) {
-                news.register(FilePath.of("f" + i), new byte[i], A);
+                testManifest.register(FilePath.of("f" + i), new byte[i], A);
             }
             busy.resume();
-            for (FileEntry entry : news.all()) {
+            for (FileEntry entry : testManifest.all()) {
                 busy.awaitLocal(entry.path(), entry.contentLsn()).get();
             }
         }
@@ -241,18 +246,21 @@ class PullerThreadsTest {
                 .anyMatch(frame -> frame.getMethodName().equals("inTurn"));
     }
 
-    /** Workers report while the apply thread may end the pull or give it to a change. */
+    /**
+     * Workers report their results while the apply thread concurrently replaces the files, alone or in multi-file
+     * changes.
+     */
     @Test
-    void noPullIsLeftBehindWhenFilesAreReplacedOnTheirWay() throws Exception {
-        FakeManifest news = new FakeManifest();
-        AtomicReference<Puller> made = new AtomicReference<>();
+    void allPullsFinishWhenFilesAreReplacedDuringTheirFetch() throws Exception {
+        FakeManifest testManifest = new FakeManifest();
+        AtomicReference<Puller> pullerReference = new AtomicReference<>();
         LocalFiles files = Store.open(
                 new MemoryDisk(),
                 new StoreHost(
                         new GroupId(new UUID(1, 2)),
                         SELF,
-                        news,
-                        StoreHost.Wanted.by(made::get),
+                        testManifest,
+                        StoreHost.Wanted.by(pullerReference::get),
                         round -> new CompletableFuture<>(),
                         scheduler,
                         InstantSource.system()),
@@ -263,30 +271,30 @@ class PullerThreadsTest {
                                 .selfNodeId(SELF)
                                 .initialBackoff(Duration.ofMillis(1))
                                 .build(),
-                        news,
+                        testManifest,
                         files,
                         onlyA(new ZerosFetcher()),
                         host(FileEvents.NONE))) {
-            made.set(busy);
-            news.listener(busy);
+            pullerReference.set(busy);
+            testManifest.listener(busy);
             busy.start();
             Random random = new Random(5);
             for (int size = 1; size <= 2_000; size++) {
                 String path = "a" + random.nextInt(20);
                 List<String> paths = random.nextInt(4) == 0 ? List.of(path, "b" + random.nextInt(5)) : List.of(path);
                 FileEntry last =
-                        news.change(paths, new byte[size], A, List.of()).get(0);
+                        testManifest.change(paths, new byte[size], A, List.of()).get(0);
                 if (size % 50 == 0) {
                     busy.awaitLocal(last.path(), last.contentLsn()).get();
                 }
             }
-            for (FileEntry entry : news.all()) {
+            for (FileEntry entry : testManifest.all()) {
                 busy.awaitLocal(entry.path(), entry.contentLsn()).get();
             }
             await().atMost(Duration.ofSeconds(30))
                     .until(() ->
                             busy.owner.read(() -> busy.pulls.all().findAny().isEmpty() && busy.pulls.isAtRest())
-                                    && busy.caughtUpIndex() == news.appliedIndex());
+                                    && busy.caughtUpIndex() == testManifest.appliedIndex());
         }
     }
 }

@@ -60,7 +60,7 @@ class ScrubTest {
     }
 
     @Test
-    void aScrubThatWasInterruptedGoesOnWhereItWas() {
+    void anInterruptedScrubResumesAtItsSavedPosition() {
         has(5);
         node.started();
         node.files.hook = call -> {
@@ -84,7 +84,7 @@ class ScrubTest {
 
     @ParameterizedTest
     @CsvSource({"deleted, 0", "replaced, 0", "damaged, 1", "damaged with new attributes, 1"})
-    void onlyDamageDuringAScrubIsAWarning(String event, int warnings) {
+    void aScrubWarnsAboutDamagedFilesButNotAboutDeletedOrReplacedOnes(String event, int warnings) {
         FilePath path = FilePath.of("f0");
         has(1);
         node.fetcher.has(A, CONTENT);
@@ -119,7 +119,7 @@ class ScrubTest {
 
     /** A good copy of an unwanted file may stay. A corrupt copy is removed. */
     @Test
-    void aBadCopyOfWhatIsNotWantedAnyMoreIsRemovedAndNotPulledAgain() {
+    void aCorruptFileThatTheFilterNowExcludesIsRemovedAndNotPulledAgain() {
         AtomicBoolean wanted = new AtomicBoolean(true);
         node.close();
         node = new OneNode(settings -> settings.filter((path, attributes) -> wanted.get()));
@@ -148,7 +148,7 @@ class ScrubTest {
     }
 
     @Test
-    void aClockThatIsSetBackPutsTheNextScrubOffByAnIntervalAtMost() {
+    void settingTheClockBackDelaysTheNextScrubByAtMostOneInterval() {
         has(1);
         node.started();
         node.advance(Duration.ofDays(1));
@@ -163,7 +163,7 @@ class ScrubTest {
     }
 
     @Test
-    void progressThatCannotBeKeptOrUnderstoodStopsNoScrub() throws StorageException {
+    void aScrubRunsEvenIfItsProgressCannotBeSavedOrParsed() throws StorageException {
         has(1);
         node.files.files().recordScrub("something of a later build");
         node.files.failures.put("recordScrub", new StorageException("expected by the test"));
@@ -174,7 +174,7 @@ class ScrubTest {
     }
 
     @Test
-    void whatIsKeptReadsBackAsItWas() {
+    void scrubProgressSurvivesARoundTripThroughTextAndInvalidTextIsRejected() {
         List<Scrub.Progress> all = List.of(
                 new Scrub.Progress(17, true, null),
                 new Scrub.Progress(17, false, null),
