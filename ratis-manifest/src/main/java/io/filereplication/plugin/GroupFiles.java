@@ -12,7 +12,6 @@ import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.ReadAccess;
 import io.filereplication.fetch.AuthenticatedFetcher;
 import io.filereplication.fetch.Chain;
-import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.OriginFirstResolver;
@@ -61,6 +60,11 @@ final class GroupFiles {
     final TrashRequests trash;
     final LocalFileReplication replication;
 
+    private final GroupContext context;
+    private final Manifest manifest;
+    private final LocalFiles store;
+    private final RaftMembership members;
+    private final Credentials credentials;
     private final Writer writer;
     private final Supplier<Optional<Problem>> standstill;
     private final LogIdentity histories;
@@ -100,76 +104,105 @@ final class GroupFiles {
     }
 
     GroupFiles(GroupContext context, PullerConfig pull, Manifest manifest, LocalFiles store, GroupRaft raft) {
+        this.context = context;
+        this.manifest = manifest;
+        this.store = store;
+        this.members = raft.members;
         this.writer = raft.writer;
         this.standstill = raft::standstill;
         this.histories = raft.histories();
         this.nodeHealth = raft.health;
         SharedParts node = context.node();
-        GroupSettings settings = context.settings();
-        NodeId self = context.self();
-        RaftMembership members = raft.members;
-        Credentials credentials = new Credentials(node.secrets, node.clusterName, context.id(), self);
+        site = node.settings.site();
+        credentials = new Credentials(node.secrets, node.clusterName, context.id(), context.self());
         health = new PeerHealth(context.scheduler());
-        FetchConfig fetching = node.settings.fetch();
-        fetcher = context.own(new AuthenticatedFetcher(
+
+        // Each part uses those above it, and the context closes them in the opposite order.
+        fetcher = context.own(newFetcher());
+        Routes routes = Routes.of(context.self(), members, health, fetcher, context.scheduler());
+        chain = routes.chain();
+        chain.arrange(Map.of(), any -> site.isEmpty()); // the others may still wait for this node in the order of sites
+        PullerPeers peers = newPullerPeers(routes);
+        puller = context.own(new Puller(pull, manifest, store, peers, newPullerHost()));
+        fileServer = context.own(newFileServer());
+
+        boolean usesRelays = peers.routes() != null;
+        removalNotice = new RemovalNotice(context.scheduler(), context.random()::nextLong);
+        quorum = newWriteQuorum(usesRelays);
+        if (raft.beside().isPresent()) {
+            // The server gets such a group some time after the plugin's start.
+            quorum.awaitFirst(writer.opened(), writer.timeout());
+        }
+
+        clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
+        LocalNode local = newLocalNode(usesRelays);
+        trash = newTrashRequests(local);
+        replication = context.own(new LocalFileReplication(
+                local, raft.barrier::await, trash, context.newScheduler("batches", LocalNode.BATCH_WORKERS)));
+    }
+
+    private AuthenticatedFetcher newFetcher() {
+        SharedParts node = context.node();
+        return new AuthenticatedFetcher(
                 credentials,
-                new DataStreamTransport(settings.group(), members, node.dataConnections),
-                fetching,
+                new DataStreamTransport(context.settings().group(), members, node.dataConnections),
+                node.settings.fetch(),
                 node.incoming,
                 health,
                 context.scheduler(),
-                context.random()));
-        PeerResolver usual = new OriginFirstResolver(self, members, health);
-        PeerResolver resolver = settings.resolver().apply(usual);
-        Routes usualRoutes = Routes.of(self, members, health, fetcher, context.scheduler());
-        // A program's own resolver decides alone, so no relay comes before its peers.
-        Routes routes = usual.equals(resolver) ? usualRoutes : null;
-        site = node.settings.site();
-        chain = usualRoutes.chain();
-        chain.arrange(Map.of(), any -> site.isEmpty()); // the others may still wait for this node in the order of sites
-        puller = context.own(new Puller(
-                pull,
-                manifest,
-                store,
-                new PullerPeers(fetcher, resolver, members, routes),
-                new PullerHost(
-                        writer.opened(),
-                        settings.events(),
-                        context.events(),
-                        context.scheduler(),
-                        InstantSource.system(),
-                        context.random())));
-        fileServer = context.own(new FileServer(
+                context.random());
+    }
+
+    /** A program's own resolver chooses the peers alone, so the puller then gets no routes and uses no relay. */
+    private PullerPeers newPullerPeers(Routes routes) {
+        PeerResolver defaultResolver = new OriginFirstResolver(context.self(), members, health);
+        PeerResolver resolver = context.settings().resolver().apply(defaultResolver);
+        return new PullerPeers(fetcher, resolver, members, defaultResolver.equals(resolver) ? routes : null);
+    }
+
+    private PullerHost newPullerHost() {
+        return new PullerHost(
+                writer.opened(),
+                context.settings().events(),
+                context.events(),
+                context.scheduler(),
+                InstantSource.system(),
+                context.random());
+    }
+
+    private FileServer newFileServer() {
+        return new FileServer(
                 credentials,
                 manifest,
                 store,
                 members,
                 puller::verifySoon,
                 puller::hold,
-                node.capacity,
-                context.random()));
-        quorum = new WriteQuorum(
-                self,
+                context.node().capacity,
+                context.random());
+    }
+
+    private WriteQuorum newWriteQuorum(boolean usesRelays) {
+        WriteQuorum writeQuorum = new WriteQuorum(
+                context.self(),
                 members,
                 manifest,
                 this::hold,
                 health,
                 context.newScheduler("hold", WriteQuorum.WORKERS),
-                fetching.progressTimeout(),
-                routes != null,
+                context.node().settings.fetch().progressTimeout(),
+                usesRelays,
                 context.newLog());
-        removalNotice = new RemovalNotice(context.scheduler(), context.random()::nextLong);
-        quorum.requireSecondCopyWhile(removalNotice::isActive);
-        quorum.rejectPutsWhile(fileServer::isDrained);
-        if (raft.beside().isPresent()) {
-            // The server gets such a group some time after the plugin's start.
-            quorum.awaitFirst(writer.opened(), writer.timeout());
-        }
-        clientScheduler = context.newScheduler("client", LocalNode.WORKERS);
-        Forwarder forwarder = new Forwarder(
-                self, members, this::hold, health, context.newScheduler("forward", Forwarder.WORKERS), routes != null);
-        LocalNode local = new LocalNode(
-                self,
+        writeQuorum.requireSecondCopyWhile(removalNotice::isActive);
+        writeQuorum.rejectPutsWhile(fileServer::isDrained);
+        return writeQuorum;
+    }
+
+    private LocalNode newLocalNode(boolean usesRelays) {
+        Scheduler forwarding = context.newScheduler("forward", Forwarder.WORKERS);
+        Forwarder forwarder = new Forwarder(context.self(), members, this::hold, health, forwarding, usesRelays);
+        return new LocalNode(
+                context.self(),
                 manifest,
                 store,
                 puller,
@@ -177,18 +210,15 @@ final class GroupFiles {
                 quorum,
                 forwarder,
                 nodeHealth,
-                settings.copies(),
+                context.settings().copies(),
                 clientScheduler,
                 context.callbacks(),
                 InstantSource.system());
-        trash = new TrashRequests(
-                local,
-                credentials,
-                histories.transport(members::all),
-                context.newScheduler("trash", 1),
-                context.random());
-        replication = context.own(new LocalFileReplication(
-                local, raft.barrier::await, trash, context.newScheduler("batches", LocalNode.BATCH_WORKERS)));
+    }
+
+    private TrashRequests newTrashRequests(LocalNode local) {
+        Scheduler scheduler = context.newScheduler("trash", 1);
+        return new TrashRequests(local, credentials, histories.transport(members::all), scheduler, context.random());
     }
 
     /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */
