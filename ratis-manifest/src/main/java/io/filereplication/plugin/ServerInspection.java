@@ -56,6 +56,20 @@ final class ServerInspection {
         boolean isUsedBy(RaftServer.Division division) {
             return own == returned || division.getStateMachine() != own;
         }
+
+        boolean isWrappedIn(RaftServer.Division division) {
+            return own != returned && isUsedBy(division);
+        }
+    }
+
+    /** The way in which the snapshots of a group reach its followers. */
+    private enum SnapshotTransfer {
+        /** The plugin has wrapped the state machine, or the state machine makes checkpoints on demand. */
+        BY_PLUGIN,
+        /** The plugin should ship the snapshots, but the server has the state machine without the plugin's wrapper. */
+        LACKS_WRAPPER,
+        /** The program has not asked the plugin to ship snapshots, or the state machine has its own transfer. */
+        WITHOUT_PLUGIN
     }
 
     /** A program with many groups gets one warning for each class of state machines. */
@@ -223,25 +237,48 @@ final class ServerInspection {
             return false;
         }
         addresses.addDefaults(InitialPeers.of(division));
-        RaftGroup group = division.getGroup();
-        boolean isRegistered = machine != null && machine.isUsedBy(division);
-        boolean needsManifest = files != null && files.hasStateMachine();
-        boolean isWrapped = machine != null && isRegistered && machine.own() != machine.returned();
-        boolean hasCheckpoints = isOnDemand.test(id);
-        boolean hasOwnTransfer =
-                !isWrapped && OwnTransfer.isInCharge(division.getStateMachine(), server.getProperties());
-        boolean needsWrapper = shipsSnapshots && !hasCheckpoints && !hasOwnTransfer;
-        if (!isRegistered && (needsManifest || needsWrapper)) {
-            Need need = needsManifest ? Need.MANIFEST : Need.SNAPSHOTS;
+        SnapshotTransfer transfer = snapshotTransferOf(server, id, division, machine);
+        Need need = needOfRegistry(files, transfer);
+        if (need != null && (machine == null || !machine.isUsedBy(division))) {
             findings.addAll(Rules.apply(new ForeignStateMachine(id, need, machine == null && !registered.isEmpty())));
         }
+        RaftGroup group = division.getGroup();
         if (group.getPeers().size() > 1) {
             findings.addAll(checkAddresses(server, group, files));
         }
-        boolean hasRun =
-                (files == null && (isWrapped || hasCheckpoints)) ? earlier.hasShippedSnapshots(id) : earlier.hasRun(id);
-        boolean isNew = earlier.covers(server) && !hasRun;
-        return isNew && group.getPeers().size() != 1 && (files != null || needsWrapper || hasCheckpoints);
+        return group.getPeers().size() != 1
+                && earlier.covers(server)
+                && needsPluginForTheFirstTime(id, files, transfer);
+    }
+
+    private SnapshotTransfer snapshotTransferOf(
+            RaftServer server, RaftGroupId id, RaftServer.Division division, @Nullable Registered machine) {
+        if (isOnDemand.test(id) || (machine != null && machine.isWrappedIn(division))) {
+            return SnapshotTransfer.BY_PLUGIN;
+        }
+        if (!shipsSnapshots || OwnTransfer.isInCharge(division.getStateMachine(), server.getProperties())) {
+            return SnapshotTransfer.WITHOUT_PLUGIN;
+        }
+        return SnapshotTransfer.LACKS_WRAPPER;
+    }
+
+    /** Returns the part of the plugin that a group lacks if its state machine is not from the registry, or null. */
+    private static @Nullable Need needOfRegistry(@Nullable GroupParts files, SnapshotTransfer transfer) {
+        if (files != null && files.hasStateMachine()) {
+            return Need.MANIFEST;
+        }
+        return transfer == SnapshotTransfer.LACKS_WRAPPER ? Need.SNAPSHOTS : null;
+    }
+
+    private boolean needsPluginForTheFirstTime(RaftGroupId id, @Nullable GroupParts files, SnapshotTransfer transfer) {
+        if (files != null) {
+            return !earlier.hasRun(id);
+        }
+        return switch (transfer) {
+            case BY_PLUGIN -> !earlier.hasShippedSnapshots(id);
+            case LACKS_WRAPPER -> !earlier.hasRun(id);
+            case WITHOUT_PLUGIN -> false;
+        };
     }
 
     /** The addresses in the settings of {@code files} take precedence over those in the group's configuration. */
