@@ -18,13 +18,15 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides the {@link Standing} of a node whose log is empty. Such a node is new, or it has lost its log, and only witnesses can tell which.
- * The node votes if they show that it is new: either a member with a leader has never seen it write, or no listed member has a history.
+ * Decides the {@link Standing} of a node whose log is empty. Such a node is new, or it has lost its log, and only the
+ * other members and its {@link LogWitness} can tell which. The node votes if the responses show that it is new: either
+ * a member with a leader has never seen it write, or no listed member has a history.
  *
- * <p>The decision is a function of the latest responses, and changes with them until the log has its first entry. Not thread-safe.
+ * <p>The decision is a function of the latest responses, and changes with them until the log has its first entry. Not
+ * thread-safe.
  *
- * <p>The list in the settings alone is not trusted, because a stale list would cause a split brain. The wait for silent members has a
- * timeout, or no group could bootstrap without its last member.
+ * <p>The list in the settings alone is not trusted, because a stale list would cause a split brain. The wait for silent
+ * members has a timeout, because otherwise no group could bootstrap without its last member.
  */
 final class Bootstrap {
     /** The standing of a listener until it has caught up for the first time. */
@@ -40,9 +42,10 @@ final class Bootstrap {
 
     /**
      * @param listed the initial members in the settings; none if the node waits to be added
-     * @param joins true if the group may exist without this node. Then a silent member is awaited without a timeout, or two new nodes
-     *     would bootstrap a second group while the only old member restarts
-     * @param isListener true if the node is to be a listener. It keeps its id after the loss of its log, unless the group has it as a voter
+     * @param joins true if the group may exist without this node. The node then waits for a silent member without a
+     *     timeout, because otherwise two new nodes would bootstrap a second group while the only old member restarts
+     * @param isListener true if the node is to be a listener. It keeps its id after the loss of its log, unless the
+     *     group has it as a voter
      * @param formerHistory the history of the log that this node had according to its {@link LogWitness}, or null
      */
     Bootstrap(NodeId self, Collection<NodeId> listed, boolean joins, boolean isListener, @Nullable UUID formerHistory) {
@@ -54,18 +57,23 @@ final class Bootstrap {
         this.formerHistory = formerHistory == null ? null : formerHistory.toString();
     }
 
-    /** Notes the response of {@code member}. A member of an older build that is starting does not know its history yet, so its last response stays. */
+    /**
+     * Stores the response of {@code member}. A response without a history never replaces one with a history, because a
+     * member of an older build reports no history while it is starting.
+     */
     void add(NodeId member, MemberLog reply) {
         MemberLog before = responses.get(member);
-        boolean cannotTell = !reply.hasEntries()
+        boolean isUninformative = !reply.hasEntries()
                 && reply.history() == null
                 && reply.members().isEmpty();
-        if (!cannotTell && (before == null || hasHistory(reply) || !hasHistory(before))) {
+        if (!isUninformative && (before == null || hasHistory(reply) || !hasHistory(before))) {
             responses.put(member, reply);
         }
     }
 
-    /** {@code isTimedOut} is true if the members had enough time to respond. */
+    /**
+     * Derives the standing from the responses so far. {@code isTimedOut} is true once the bootstrap timeout has passed.
+     */
     Standing decide(boolean isTimedOut) {
         Optional<MemberLog> witness = find(reply -> reply.hasLeader() && wasMember(reply));
         if (witness.isPresent() && isListener && !witness.get().hasRequester()) {
@@ -84,18 +92,19 @@ final class Bootstrap {
                             + witness.get().id() + " confirms. A node that lost its log must not vote again: "
                             + Standing.newId(self));
         }
-        // A member of 0.1.0 cannot name its history or its writers. Only a node without another way in trusts it.
-        if (find(reply -> isIn(reply) && reply.hasLeader() && !(joins && reply.history() == null))
+        // A member of release 0.1.0 reports neither its history nor its writer sessions, so it cannot confirm that this
+        // node is new. This node relies on such a member only if joining is disabled.
+        if (find(reply -> listsThisNode(reply) && reply.hasLeader() && !(joins && reply.history() == null))
                 .isPresent()) {
             return Standing.VOTING;
         }
-        Optional<MemberLog> without = find(reply -> !isIn(reply));
-        if (without.isPresent()) {
-            return new Standing(Kind.ABSENT, isListed ? notAMember(without.get()) : null);
+        Optional<MemberLog> replyWithoutSelf = find(reply -> !listsThisNode(reply));
+        if (replyWithoutSelf.isPresent()) {
+            return new Standing(Kind.ABSENT, isListed ? notAMember(replyWithoutSelf.get()) : null);
         }
-        // Without a timeout, because Ratis counts no vote of an empty log for a candidate with committed entries. This
-        // node could only elect another empty one.
-        return find(reply -> true).map(this::awaitLeader).orElseGet(() -> newGroup(isTimedOut));
+        // If a member has a history, wait for its leader without a timeout. Ratis ignores the vote of a node with an
+        // empty log for a candidate with committed entries, so voting now could only elect another empty node.
+        return find(reply -> true).map(this::awaitLeader).orElseGet(() -> decideForNewGroup(isTimedOut));
     }
 
     /**
@@ -106,13 +115,13 @@ final class Bootstrap {
         return isListener ? NEW_LISTENER : Standing.VOTING;
     }
 
-    /** No member that responds has a history. */
-    private Standing newGroup(boolean isTimedOut) {
+    /** Decides if this node may bootstrap a new group. Called when no response reports an existing history. */
+    private Standing decideForNewGroup(boolean isTimedOut) {
         if (!isListed) {
             return new Standing(Kind.ABSENT, null);
         }
         List<NodeId> different = others.stream()
-                .filter(member -> responses.containsKey(member) && hasOtherList(responses.get(member)))
+                .filter(member -> responses.containsKey(member) && listsOnlyOtherNodes(responses.get(member)))
                 .sorted()
                 .toList();
         if (!different.isEmpty()) {
@@ -135,7 +144,8 @@ final class Bootstrap {
                     "waits for the answer of " + names
                             + ", where the group may still exist: start the members that are down, or remove those that are permanently lost from the list (node.peers)");
         }
-        // The listed members can bootstrap without silent ones, because a quorum of them must vote.
+        // After the timeout, the bootstrap continues without the silent members. An election still needs a quorum of
+        // the listed members.
         return !joins && isTimedOut
                 ? new Standing(
                         Kind.VOTING,
@@ -156,12 +166,16 @@ final class Bootstrap {
                 && !("".equals(reply.history()) && reply.nextHistory().isEmpty());
     }
 
-    /** A node opens its first writer session only after it has a log entry. A node that is not an initial member is added only after it has the log. */
+    /**
+     * Returns true if the reply proves that this node had a log before. A writer session is proof, because a node opens
+     * one only after its first log entry. For a node that is not an initial member, membership is proof too, because
+     * Ratis adds a node only after it has received the log.
+     */
     private boolean wasMember(MemberLog reply) {
         if (isListener && !reply.hasVoter(self)) {
             return false;
         }
-        if (!isIn(reply)) {
+        if (!listsThisNode(reply)) {
             return joins && reply.hasRequester();
         }
         return reply.hasRequester()
@@ -169,13 +183,16 @@ final class Bootstrap {
                 || (formerHistory != null && formerHistory.equals(reply.history()));
     }
 
-    private boolean isIn(MemberLog reply) {
+    private boolean listsThisNode(MemberLog reply) {
         return reply.members().contains(self);
     }
 
-    /** Returns true if the member is about to bootstrap a group without this node. A node that joins has no list. */
-    private boolean hasOtherList(@Nullable MemberLog reply) {
-        return reply != null && !reply.members().isEmpty() && !isIn(reply);
+    /**
+     * Returns true if the member is about to bootstrap a group without this node. An empty member list does not count,
+     * because it comes from a node that waits to join.
+     */
+    private boolean listsOnlyOtherNodes(@Nullable MemberLog reply) {
+        return reply != null && !reply.members().isEmpty() && !listsThisNode(reply);
     }
 
     private Standing waiting(Code code, Collection<NodeId> awaited, String reason) {

@@ -13,19 +13,23 @@ import org.apache.ratis.server.raftlog.RaftLog;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A summary of a log's committed entries: the first and the last one of each recent term. It outlives a purge, and shows if two logs have
- * diverged, because terms never decrease along a log.
+ * A summary of a log's committed entries: the first and the last one of each recent term. It outlives a purge, and
+ * shows if two logs have diverged, because terms never decrease along a log.
  *
  * <pre>
  *   n1    1:0 1:7 2:8 2:12            (term:index)
  *   n2    1:0 1:7 2:8 2:10 3:11 3:40  entry 11 is of term 3 here, so n1's entry 2:12 cannot be in this log
  * </pre>
  *
- * <p>Both sides may also begin the same term at the same index. So a term has a fingerprint, from its first entry for the state machine.
+ * <p>Two diverged logs may also start the same term at the same index. To detect this, each term has a fingerprint: the
+ * CRC of its first state machine entry.
  */
 final class Commits {
-    /** Bounds the search for fingerprints: the last elements of a summary, and the first entries of a term. */
-    private static final int SEARCHED = 8;
+    /**
+     * Fingerprints are computed only for this many commits at the end of a summary, and each computation reads at most
+     * this many entries past the start of its term.
+     */
+    private static final int FINGERPRINT_SEARCH_LIMIT = 8;
 
     private Commits() {}
 
@@ -70,7 +74,7 @@ final class Commits {
     /** Adds the fingerprints of the last terms, as far as their entries are committed and not purged. May read the disk. */
     static List<Commit> withFingerprints(List<Commit> commits, RaftLog log) throws IOException {
         List<Commit> all = new ArrayList<>(commits);
-        for (int i = Math.max(1, all.size() - SEARCHED); i < all.size(); i++) {
+        for (int i = Math.max(1, all.size() - FINGERPRINT_SEARCH_LIMIT); i < all.size(); i++) {
             Commit first = all.get(i);
             Commit before = all.get(i - 1);
             if (first.fingerprint() == 0 && before.term() < first.term() && before.index() + 1 == first.index()) {
@@ -86,7 +90,9 @@ final class Commits {
     }
 
     private static int fingerprint(Commit first, long commitIndex, RaftLog log) throws IOException {
-        for (long index = first.index(); index <= Math.min(commitIndex, first.index() + SEARCHED); index++) {
+        for (long index = first.index();
+                index <= Math.min(commitIndex, first.index() + FINGERPRINT_SEARCH_LIMIT);
+                index++) {
             LogEntryProto entry = log.contains(TermIndex.valueOf(first.term(), index)) ? log.get(index) : null;
             if (entry == null) {
                 return 0;
@@ -99,7 +105,10 @@ final class Commits {
         return 0;
     }
 
-    /** Binary search for the first entry of a later term than {@code term}. The entry at {@code high} is one. */
+    /**
+     * Returns the index of the first entry whose term is greater than {@code term}, by binary search. The entry at
+     * {@code to} must have such a term.
+     */
     private static long firstAfter(long term, long from, long to, LongFunction<@Nullable TermIndex> log) {
         long low = from;
         long high = to;

@@ -10,11 +10,12 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 
 /**
- * The way in which a complete node gets into its group. An application with its own server decides on its members itself, and has none.
+ * The settings with which a {@code FileReplicationNode} bootstraps or joins its group. An application that runs its own
+ * Ratis server manages the members itself, and has no enrollment.
  *
  * @param group the group with its initial members; without members if the group exists already
  * @param joins true if the node may request to be added
- * @param timeout after this time, a bootstrap goes on without the members that do not respond
+ * @param timeout after this time, a bootstrap continues without the members that do not respond
  * @param joinMarker the file that exists while the node waits to be added
  */
 public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration timeout, Path joinMarker) {
@@ -26,8 +27,8 @@ public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration
     }
 
     /**
-     * Returns true if this node is to be a listener. Once the node is a member, the group's configuration decides. Otherwise a copied
-     * settings file could change the quorum.
+     * Returns true if the settings make this node a listener. Once the node is a member, its role comes from the Raft
+     * configuration instead, so that a copied settings file cannot change the quorum.
      */
     public boolean isListener() {
         return RaftIds.isListener(self) || isListedAsListener();

@@ -18,27 +18,31 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Counts the copies of each file before a change of voters. A voter that is caught up has every file except those that its filter
- * excludes. No file is examined if the voters without a filter provide the needed copies.
+ * Counts the copies of each file before a change of voters. A voter that is caught up has every file except those that
+ * its filter excludes. No file is examined if the voters without a filter provide the needed copies.
  *
- * <p>Filters can allow a file fewer copies than {@link GroupMembers#neededCopies}. Such a file prevents only a change that takes a copy
- * away. Otherwise the group could neither replace a lost disk nor gain a voter that wants the file. The filter of a new voter is unknown,
- * because Ratis passes no query to a node before it is a member.
+ * <p>Filters can leave a file with fewer copies than {@link GroupMembers#neededCopies}. Such a file blocks a change of
+ * voters only if the change would remove one of its copies. Otherwise the group could neither replace a lost disk nor
+ * gain a voter that wants the file. The filter of a new voter is unknown, because Ratis passes no query to a node
+ * before it is a member.
  *
- * <p>Not thread-safe. Makes one count.
+ * <p>Not thread-safe. Use a new instance for each count.
  */
 public final class FilteredCopies {
     private final Source source;
-    private final GroupMembers now;
+    private final GroupMembers current;
     private final GroupMembers next;
-    /** The remaining voters that have every file that they want. */
+    /** The voters that remain after the change, and that have every file that their filter accepts. */
     private final List<NodeId> caughtUp;
     /** The voters that did not reply during this count, with the reasons. */
     private final Map<NodeId, String> silent = new TreeMap<>();
 
     /** The files and filters of a group. Methods may block. */
     public interface Source {
-        /** Returns some paths after {@code after} that were registered up to this log index, in order. Empty at the end. */
+        /**
+         * Returns the next page of sorted paths after {@code after}, limited to files registered up to this log index.
+         * Returns an empty list after the last page.
+         */
         List<FilePath> paths(long index, @Nullable FilePath after);
 
         /** Returns true if {@code member} is known to have no filter. */
@@ -48,17 +52,20 @@ public final class FilteredCopies {
         BitSet excluded(NodeId member, List<FilePath> paths) throws IOException, InterruptedException;
     }
 
-    /** {@code lacking} are the members that do not have every file that they want. */
-    public FilteredCopies(Source source, GroupMembers now, GroupMembers next, Set<NodeId> lacking) {
+    /** {@code lacking} are the members that are still missing files that their filter accepts. */
+    public FilteredCopies(Source source, GroupMembers current, GroupMembers next, Set<NodeId> lacking) {
         this.source = source;
-        this.now = now;
+        this.current = current;
         this.next = next;
-        this.caughtUp = next.votersAlsoIn(now).stream()
+        this.caughtUp = next.votersAlsoIn(current).stream()
                 .filter(voter -> !lacking.contains(voter))
                 .toList();
     }
 
-    /** Returns the reason against the change, if there is one. {@code mayContinue} is called between pages of files. */
+    /**
+     * Returns the reason why the change of voters is unsafe, or empty if it is safe. The count stops early if
+     * {@code mayContinue} returns false between two pages of files.
+     */
     public Optional<String> obstacle(long index, BooleanSupplier mayContinue) throws InterruptedException {
         List<NodeId> filtered = new ArrayList<>();
         for (NodeId voter : caughtUp) {
@@ -89,22 +96,22 @@ public final class FilteredCopies {
         for (NodeId voter : filtered) {
             excluded.put(voter, excluded(voter, paths));
         }
-        BitSet unharmed = null;
+        BitSet losingNoCopy = null;
         for (int i = 0; i < paths.size(); i++) {
             int file = i;
-            List<NodeId> without = filtered.stream()
+            List<NodeId> votersWithoutCopy = filtered.stream()
                     .filter(voter -> silent.containsKey(voter)
                             || excluded.getOrDefault(voter, new BitSet()).get(file))
                     .toList();
-            int copies = caughtUp.size() - without.size();
+            int copies = caughtUp.size() - votersWithoutCopy.size();
             if (copies >= next.neededCopies()) {
                 continue;
             }
-            unharmed = unharmed == null ? unharmed(paths) : unharmed;
-            if (copies == 0 || !unharmed.get(file)) {
+            losingNoCopy = losingNoCopy == null ? filesLosingNoCopy(paths) : losingNoCopy;
+            if (copies == 0 || !losingNoCopy.get(file)) {
                 return Optional.of(paths.get(file) + " must be on " + next.neededCopies()
                         + " of the remaining voters, but is on " + copies + ". "
-                        + without.stream()
+                        + votersWithoutCopy.stream()
                                 .map(voter -> voter + ": " + silent.getOrDefault(voter, "its filter excludes the file"))
                                 .collect(Collectors.joining("; ")));
             }
@@ -112,42 +119,49 @@ public final class FilteredCopies {
         return Optional.empty();
     }
 
-    /** Returns the positions of the files that are as safe after the change as before, and that cannot gain a copy by waiting. */
-    private BitSet unharmed(List<FilePath> paths) throws InterruptedException {
-        BitSet unharmed = new BitSet();
-        if (!caughtUp.equals(next.votersAlsoIn(now)) || !silent.isEmpty()) {
-            return unharmed;
+    /**
+     * Returns the positions in {@code paths} of the files that lose no copy through the change. Returns none while a
+     * remaining voter is behind or silent, because that voter may still provide a copy.
+     */
+    private BitSet filesLosingNoCopy(List<FilePath> paths) throws InterruptedException {
+        BitSet losingNoCopy = new BitSet();
+        if (!caughtUp.equals(next.votersAlsoIn(current)) || !silent.isEmpty()) {
+            return losingNoCopy;
         }
-        unharmed.set(0, paths.size());
-        for (RaftPeer leaving : now.votersNotIn(next)) {
-            // The copies of a voter whose address another node has taken are lost already.
+        losingNoCopy.set(0, paths.size());
+        for (RaftPeer leaving : current.votersNotIn(next)) {
+            // If another node has taken over a leaving voter's address, that voter's copies are already lost, so
+            // removing it does no harm.
             if (next.voters().stream().noneMatch(voter -> voter.getAddress().equals(leaving.getAddress()))) {
-                unharmed.and(excluded(RaftIds.nodeId(leaving), paths));
+                losingNoCopy.and(excluded(RaftIds.nodeId(leaving), paths));
             }
         }
-        return unharmed;
+        return losingNoCopy;
     }
 
     private boolean wantsAll(NodeId voter) throws InterruptedException {
         try {
             return source.wantsAll(voter);
         } catch (IOException e) {
-            silent(voter, e);
+            markSilent(voter, e);
             return false;
         }
     }
 
-    /** Returns no position if the voter is silent. */
+    /**
+     * Returns the positions in {@code paths} of the files that the voter excludes, or an empty set if the voter does
+     * not respond.
+     */
     private BitSet excluded(NodeId voter, List<FilePath> paths) throws InterruptedException {
         try {
             return silent.containsKey(voter) ? new BitSet() : source.excluded(voter, paths);
         } catch (IOException e) {
-            silent(voter, e);
+            markSilent(voter, e);
             return new BitSet();
         }
     }
 
-    private void silent(NodeId voter, IOException failure) {
+    private void markSilent(NodeId voter, IOException failure) {
         silent.put(voter, "it does not answer (" + Reasons.of(failure) + ")");
     }
 }

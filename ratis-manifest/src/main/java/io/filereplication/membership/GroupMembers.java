@@ -16,7 +16,10 @@ import org.jspecify.annotations.Nullable;
 
 /** Voters and listeners of a group. */
 public record GroupMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
-    /** The new side of a configuration; no members for null. */
+    /**
+     * Returns the members of a configuration, or its new members during a membership change. Returns no members for
+     * null.
+     */
     public static GroupMembers of(@Nullable RaftConfiguration configuration) {
         return configuration == null
                 ? new GroupMembers(List.of(), List.of())
@@ -30,7 +33,10 @@ public record GroupMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
                 ProtoUtils.toRaftPeers(configuration.getListenersList()));
     }
 
-    /** In a configuration, the list decides on the role of a peer. Everywhere else, its startup role does. */
+    /**
+     * Sets each peer's startup role to match its list. A Raft configuration has one list per role, but the rest of the
+     * code reads the startup role.
+     */
     private static GroupMembers of(Collection<RaftPeer> voters, Collection<RaftPeer> listeners) {
         return new GroupMembers(withRole(voters, RaftPeerRole.FOLLOWER), withRole(listeners, RaftPeerRole.LISTENER));
     }
@@ -64,7 +70,7 @@ public record GroupMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
         return lackingIn(other).isEmpty() && other.lackingIn(this).isEmpty();
     }
 
-    /** The voters that are no voters of {@code other}. */
+    /** Returns the voters that are not voters in {@code other}. */
     public List<RaftPeer> votersNotIn(GroupMembers other) {
         return except(voters, other.voters).toList();
     }
@@ -77,7 +83,7 @@ public record GroupMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
                 .toList();
     }
 
-    /** Ratis compares peers by their ids. */
+    /** Returns the peers whose ids are not in {@code others}; {@code RaftPeer.equals} compares only the id. */
     private static Stream<RaftPeer> except(List<RaftPeer> peers, List<RaftPeer> others) {
         return peers.stream().filter(peer -> !others.contains(peer));
     }
@@ -104,7 +110,7 @@ public record GroupMembers(List<RaftPeer> voters, List<RaftPeer> listeners) {
         return new GroupMembers(without(id, voters), without(id, listeners));
     }
 
-    /** With {@code joining} in place of the members at its address. */
+    /** Returns a copy in which {@code joining} replaces any member that has the same address. */
     public GroupMembers withInPlace(RaftPeer joining) {
         GroupMembers next = this;
         for (RaftPeer peer : all()) {

@@ -37,10 +37,12 @@ import org.jspecify.annotations.Nullable;
  * Rejects Raft RPCs from other members unless {@link Participation} accepts them. Ratis 3.3.0 has no place for the
  * sender's history in its messages.
  *
- * <p>Also rejects messages for another member. A node that lost its disk comes back at the same address under a new id.
- * Ratis would take its confirmations for those of the old member, and count one disk twice.
+ * <p>Also rejects messages that are addressed to another node id. A node that lost its disk comes back at the same
+ * address under a new id. Ratis would mistake its acknowledgements for those of the old member, and count one disk
+ * twice.
  *
- * <p>A message waits without a thread until the decision is made. The messages of a call stay in order.
+ * <p>A message is queued, without blocking a thread, until it is accepted or rejected. The messages of a call stay in
+ * order.
  */
 public final class HistoryGuard extends ServerTransportFilter implements ServerInterceptor {
     private static final Attributes.Key<Map<GroupMember, LogIdentity.Sender>> SENDERS =
@@ -55,7 +57,9 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
     private record GroupMember(RaftGroupId group, NodeId member) {}
 
-    /** Gives each new connection its own senders. */
+    /**
+     * Attaches an empty map of senders to each new connection, so that a peer is identified again after it reconnects.
+     */
     @Override
     public Attributes transportReady(Attributes connection) {
         return connection.toBuilder().set(SENDERS, new ConcurrentHashMap<>()).build();
@@ -65,9 +69,9 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
         Map<GroupMember, LogIdentity.Sender> senders = call.getAttributes().get(SENDERS);
-        boolean isOfMember = RaftServerProtocolServiceGrpc.SERVICE_NAME.equals(
+        boolean isServerToServerCall = RaftServerProtocolServiceGrpc.SERVICE_NAME.equals(
                 call.getMethodDescriptor().getServiceName());
-        if (senders == null || !isOfMember) {
+        if (senders == null || !isServerToServerCall) {
             return handler.startCall(call, headers);
         }
         Responses<Q, R> responses = new Responses<>(call);
@@ -77,7 +81,10 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
     /** The responses of one call. After a rejection, the server's own responses to earlier messages are dropped. */
     private final class Responses<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private boolean isRejected;
-        /** The group whose log the requests change. A stream of RPCs has one group, and can outlive it. */
+        /**
+         * The group to which this call's requests belong. Only the id is stored, because the stream can stay open after
+         * the group is removed.
+         */
         private volatile @Nullable RaftGroupId group;
 
         Responses(ServerCall<Q, R> call) {
@@ -121,7 +128,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         private final ServerCall.Listener<Q> server;
         private final Map<GroupMember, LogIdentity.Sender> senders;
         /** Completes when the server has seen all earlier events. */
-        private CompletableFuture<?> earlier = CompletableFuture.completedFuture(null);
+        private CompletableFuture<?> earlierEvents = CompletableFuture.completedFuture(null);
 
         Messages(
                 Responses<Q, ?> responses,
@@ -135,15 +142,16 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
         @Override
         public void onMessage(Q message) {
             CompletableFuture<Optional<String>> rejection = rejection(message, senders, responses);
-            if (earlier.isDone() && rejection.isDone()) {
-                pass(message, rejection.join());
+            if (earlierEvents.isDone() && rejection.isDone()) {
+                deliverOrReject(message, rejection.join());
             } else {
-                earlier = earlier.thenCombine(rejection, (done, reason) -> reason)
-                        .thenAccept(reason -> runLate(() -> pass(message, reason)));
+                earlierEvents = earlierEvents
+                        .thenCombine(rejection, (done, reason) -> reason)
+                        .thenAccept(reason -> runDeferred(() -> deliverOrReject(message, reason)));
             }
         }
 
-        private void pass(Q message, Optional<String> rejection) {
+        private void deliverOrReject(Q message, Optional<String> rejection) {
             rejection.ifPresent(responses::reject);
             if (!responses.isRejected()) {
                 server.onMessage(message);
@@ -152,7 +160,7 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
         @Override
         public void onHalfClose() {
-            after(() -> {
+            runInOrder(() -> {
                 if (!responses.isRejected()) {
                     server.onHalfClose();
                 }
@@ -161,29 +169,32 @@ public final class HistoryGuard extends ServerTransportFilter implements ServerI
 
         @Override
         public void onCancel() {
-            after(server::onCancel);
+            runInOrder(server::onCancel);
         }
 
         @Override
         public void onComplete() {
-            after(server::onComplete);
+            runInOrder(server::onComplete);
         }
 
         @Override
         public void onReady() {
-            after(server::onReady);
+            runInOrder(server::onReady);
         }
 
-        private void after(Runnable event) {
-            if (earlier.isDone()) {
+        private void runInOrder(Runnable event) {
+            if (earlierEvents.isDone()) {
                 event.run();
             } else {
-                earlier = earlier.thenRun(() -> runLate(event));
+                earlierEvents = earlierEvents.thenRun(() -> runDeferred(event));
             }
         }
 
-        /** Runs a late event. gRPC would end the call after an exception, and so does this method. */
-        private void runLate(Runnable event) {
+        /**
+         * Runs an event that was queued behind an undecided message. An exception ends the call, as it would if gRPC
+         * ran the event.
+         */
+        private void runDeferred(Runnable event) {
             try {
                 event.run();
             } catch (RuntimeException e) {

@@ -16,15 +16,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Handles join requests. If a member had the same address, the new node replaces it, because a node that lost its disk comes back at
- * its address under a new id:
+ * Handles join requests. If a member had the same address, the new node replaces it, because a node that lost its disk
+ * comes back at its address under a new id:
  *
  * <pre>
  *   voters n1, n2, n3          n3 has lost its disk, and n3-k4x requests to join, from n3's address
  *   voters n1, n2, n3-k4x      {@link #GONE} later, if n3-k4x is still there
  * </pre>
  *
- * <p>{@code MemberChange} makes each change, so files are safe before and after it.
+ * <p>{@code MemberChange} performs each membership change, and ensures that every file keeps enough copies.
  *
  * <p>Thread-safe. Never blocks its callers. One change runs at a time, on a worker.
  */
@@ -32,12 +32,13 @@ public final class JoinHandler {
     private static final Logger LOG = LoggerFactory.getLogger(JoinHandler.class);
 
     /**
-     * A member is gone when another node has its address for this long. The group waits, because a member may come back after all, for
-     * example when its disk was not mounted in time. And a node that loses its disk at each start is never added.
+     * The time to wait before a member is replaced by a new node at the same address. The old member may still return,
+     * for example if its disk was mounted late. The delay also keeps out a node that restarts repeatedly with an empty
+     * disk.
      */
     public static final Duration GONE = Duration.ofSeconds(30);
 
-    /** Timeout of one change. Afterwards the node repeats its request, possibly to another member. */
+    /** Timeout of one membership change. After it, the joining node repeats its request, possibly to another member. */
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
     private final Group group;
@@ -55,7 +56,10 @@ public final class JoinHandler {
         /** The voters and listeners; none if this node is in no group yet. */
         List<RaftPeer> members();
 
-        /** Returns if the node proves the secret. Otherwise throws the reason, which names the node. */
+        /**
+         * Verifies that the joining node knows the shared secret. Otherwise throws an exception that names the node and
+         * the reason.
+         */
         void prove(RaftPeer joining) throws IOException, InterruptedException;
 
         /** Makes the node a member with its startup role, in place of the members at its address, and returns the voters. {@code waiting} gets the progress. */
@@ -63,7 +67,7 @@ public final class JoinHandler {
                 throws IOException, InterruptedException;
     }
 
-    /** {@code time} has a worker that may wait for minutes. */
+    /** {@code time} must provide a worker thread that may be blocked for minutes. */
     public JoinHandler(Group group, Scheduler time, NodeLog log) {
         this.group = group;
         this.time = time;
@@ -86,17 +90,18 @@ public final class JoinHandler {
             isWorking = true;
             time.executeSoon(() -> add(requester));
         }
-        // A node that was added learns of it from its log, and has nothing to warn about meanwhile.
+        // Report success as "still working", so that the added node logs no warning before it sees the new
+        // configuration in its log.
         JoinReply reply = new JoinReply(state, isWorking || isAdded);
         if (!isWorking) {
-            // The node has heard the result. Its next request is a new one.
+            // This reply delivers the final result, so the node's next request starts a new attempt.
             joining = null;
         }
         return reply;
     }
 
-    private synchronized void progress(String now) {
-        state = now;
+    private synchronized void progress(String newState) {
+        state = newState;
     }
 
     private synchronized void end(String result, boolean hasSucceeded) {
@@ -110,9 +115,10 @@ public final class JoinHandler {
         boolean hasSucceeded = false;
         try {
             group.prove(requester);
-            List<RaftPeerId> gone = othersAt(requester);
-            if (!gone.isEmpty()) {
-                progress("it waits " + GONE.toSeconds() + " s, and then removes " + gone + ", which had this address");
+            List<RaftPeerId> replacedMembers = membersAtSameAddress(requester);
+            if (!replacedMembers.isEmpty()) {
+                progress("it waits " + GONE.toSeconds() + " s, and then removes " + replacedMembers
+                        + ", which had this address");
                 time.sleep(GONE);
             }
             List<RaftPeer> voters = group.addInPlace(requester, TIMEOUT, this::progress);
@@ -122,7 +128,7 @@ public final class JoinHandler {
                     RaftIds.isListener(requester) ? "the listener " : "",
                     requester.getId(),
                     requester.getAddress(),
-                    gone.isEmpty() ? "" : ", in place of " + gone,
+                    replacedMembers.isEmpty() ? "" : ", in place of " + replacedMembers,
                     voters.stream().map(RaftPeer::getId).toList());
             result = "it is a member";
             hasSucceeded = true;
@@ -136,7 +142,7 @@ public final class JoinHandler {
         }
     }
 
-    private List<RaftPeerId> othersAt(RaftPeer requester) {
+    private List<RaftPeerId> membersAtSameAddress(RaftPeer requester) {
         return group.members().stream()
                 .filter(member -> member.getAddress().equals(requester.getAddress()))
                 .map(RaftPeer::getId)

@@ -65,7 +65,7 @@ public final class Joining {
         this.log = log;
     }
 
-    /** The state of the request while this node is no member. */
+    /** Describes the progress of the join request. Empty once this node is a member or has stopped joining. */
     public Optional<Problem> problem() {
         return isStopped || isMember.getAsBoolean() ? Optional.empty() : problem;
     }
@@ -77,7 +77,7 @@ public final class Joining {
         }
     }
 
-    /** Joins the group that has removed this node before it started. Never blocks. */
+    /** Starts to join again, for a node that the group removed while the node was down. Never blocks. */
     public void rejoin() {
         if (!isStarted.get()) {
             time.executeSoon(() -> {
@@ -100,12 +100,12 @@ public final class Joining {
         }
     }
 
-    /** Ends the requests, because this node must not be added under its id. */
+    /** Stops sending join requests. Called when this node must not be added under its current id. */
     public void stop() {
         isStopped = true;
     }
 
-    private void send(int number) {
+    private void send(int memberIndex) {
         if (isStopped) {
             return;
         }
@@ -118,11 +118,11 @@ public final class Joining {
             time.executeAfter(PAUSE, () -> send(0));
             return;
         }
-        NodeId member = members.get(number % members.size());
+        NodeId member = members.get(memberIndex % members.size());
         var unused = Timeouts.failAfter(RESPONSE_TIMEOUT, send.apply(member)).handle((reply, failure) -> {
             boolean isWorking = reply != null && reply.isWorking();
-            note(member, reply, failure);
-            int next = isWorking ? number : number + 1;
+            reportProgress(member, reply, failure);
+            int next = isWorking ? memberIndex : memberIndex + 1;
             time.executeAfter(PAUSE, () -> send(next));
             return null;
         });
@@ -138,7 +138,7 @@ public final class Joining {
         }
     }
 
-    private void note(NodeId member, @Nullable JoinReply reply, @Nullable Throwable failure) {
+    private void reportProgress(NodeId member, @Nullable JoinReply reply, @Nullable Throwable failure) {
         Code code = Code.JOINING;
         String reason;
         if (reply == null) {

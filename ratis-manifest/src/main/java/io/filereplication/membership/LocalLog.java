@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
 /** Reads this node's open Raft log and its configuration. Thread-safe. */
 final class LocalLog {
     /** The position of an empty log. */
-    private static final TermIndex NOTHING = TermIndex.valueOf(0, RaftLog.INVALID_LOG_INDEX);
+    private static final TermIndex NO_ENTRY = TermIndex.valueOf(0, RaftLog.INVALID_LOG_INDEX);
 
     private final NodeId self;
     private final RaftServer.Division division;
@@ -54,7 +54,7 @@ final class LocalLog {
 
     /** Returns null until Ratis has opened the log and read {@code raft-meta}, and after it has closed the log. */
     static @Nullable LocalLog of(NodeId self, RaftServer.@Nullable Division division, Manifest manifest) {
-        // Ratis sets the first role after both.
+        // Ratis assigns the first role only after it has opened the log and read raft-meta.
         return division == null || !hasRole(division) || !division.getRaftLog().isOpened()
                 ? null
                 : new LocalLog(self, division, manifest);
@@ -78,7 +78,9 @@ final class LocalLog {
                 : unlessClosed(() -> LogHistory.upTo(log.getLastCommittedIndex(), manifest, log));
     }
 
-    /** The history that the log has if all its entries are committed, or null. */
+    /**
+     * Returns the history id that the log will have once all its entries are committed, or null if no entry sets one.
+     */
     @Nullable
     UUID expectedHistory() {
         return unlessClosed(() -> LogHistory.upTo(log.getNextIndex() - 1, manifest, log));
@@ -96,10 +98,13 @@ final class LocalLog {
         }
     }
 
-    /** Returns true if the log may have entries of an application, except those that this leader has appended. A purged entry counts as one. */
+    /**
+     * Returns true if the log may contain entries of the application's state machine. Entries that this node has
+     * appended in its current term as leader are ignored. A purged entry is assumed to be the application's.
+     */
     boolean hadApplicationData() {
         try {
-            long end = log.getNextIndex(); // before the role, because this node may be elected meanwhile
+            long end = log.getNextIndex(); // read before the role, because this node may be elected meanwhile
             long ownTerm = division.getInfo().isLeader() ? division.getInfo().getCurrentTerm() : -1;
             for (long index = 0; !hadData && index < end; index++) {
                 LogEntryProto entry = log.get(index);
@@ -120,7 +125,7 @@ final class LocalLog {
     /** The last entry in the log or in the snapshot. */
     TermIndex lastEntry() {
         SnapshotInfo snapshot = division.getStateMachine().getLatestSnapshot();
-        return Stream.of(NOTHING, log.getLastEntryTermIndex(), snapshot == null ? null : snapshot.getTermIndex())
+        return Stream.of(NO_ENTRY, log.getLastEntryTermIndex(), snapshot == null ? null : snapshot.getTermIndex())
                 .filter(entry -> entry != null)
                 .max(TermIndex::compareTo)
                 .orElseThrow();
@@ -134,7 +139,9 @@ final class LocalLog {
         return log.getLastCommittedIndex();
     }
 
-    /** {@link DivisionInfo} has the same index, but throws for a moment after Ratis has set the first role. */
+    /**
+     * Reads the applied index from the state machine, because {@link DivisionInfo} throws for a moment during startup.
+     */
     private long appliedIndex() {
         TermIndex applied = division.getStateMachine().getLastAppliedTermIndex();
         return applied == null ? RaftLog.INVALID_LOG_INDEX : applied.getIndex();
@@ -187,7 +194,10 @@ final class LocalLog {
                 .collect(Collectors.toSet());
     }
 
-    /** The members that get this log's entries, sorted. During a change of members, those of the previous configuration do too. */
+    /**
+     * Returns the sorted members to which this log is replicated. During a membership change, this includes the members
+     * of the old configuration.
+     */
     Set<NodeId> receivers() {
         return RaftMembership.membersOf(division.getRaftConf());
     }
@@ -208,7 +218,10 @@ final class LocalLog {
         return division.getInfo().isLeaderReady();
     }
 
-    /** A listener never campaigns, so Ratis never clears its leader. Here it has none after an election timeout, like a voter. */
+    /**
+     * Returns true if this node knows a leader. Ratis never clears a listener's leader, so a listener counts as
+     * leaderless after an election timeout without an RPC.
+     */
     boolean hasLeader() {
         DivisionInfo info = division.getInfo();
         return info.getLeaderId() != null
@@ -220,7 +233,10 @@ final class LocalLog {
                                 <= division.properties().maxRpcTimeoutMs());
     }
 
-    /** Returns the present position, which continues {@code before}. Returns null if the log is empty or closed. */
+    /**
+     * Returns the log's current position, whose commit summary extends the one in {@code before}. Returns null if the
+     * log is empty or closed.
+     */
     @Nullable
     LogPosition position(@Nullable LogPosition before) throws IOException {
         return unlessClosed(() -> readPosition(before));
@@ -263,7 +279,8 @@ final class LocalLog {
     MemberLog describe(NodeId requester, boolean isCurrent, boolean abstains, List<Commit> commits) {
         UUID history = history();
         UUID next = history != null ? null : expectedHistory();
-        // Read before the session, which may be in the entries that the manifest still lacks.
+        // Check that the manifest is current before looking up the session. In the opposite order, a session that is
+        // applied in between would be reported as absent.
         boolean knowsSessions = isCurrent || division.getInfo().isLeaderReady();
         Session session = manifest.session(requester);
         return MemberLog.newBuilder(self)
@@ -273,7 +290,7 @@ final class LocalLog {
                 .members(members())
                 .hasLeader(hasLeader() && (knowsSessions || session != null))
                 .hasRequester(session != null || !knowsSessions)
-                // A process writes into its session only after it has applied the entry that opened the session.
+                // If the requester has written in its session, its log contained the entry that opened the session.
                 .requesterIndex(
                         session == null || session.sequence() == 0 ? RaftLog.INVALID_LOG_INDEX : session.epoch() - 1)
                 .abstains(abstains)

@@ -31,65 +31,81 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds out if a peer's log is the same log as this node's. It is not after a split brain: the group was bootstrapped twice and has two histories,
- * or a node with a rolled-back directory has voted and the logs have diverged. Raft itself does not notice, so manifests would differ silently.
+ * Checks that a peer's Raft log is a replica of the same log as this node's. The logs differ after a split brain: the
+ * group was bootstrapped twice and has two histories, or a node with a rolled-back directory has voted and the logs
+ * have diverged. Raft itself does not notice, so manifests would differ silently.
  *
- * <p>A peer describes its log in the response to a stale read, which needs no leader. The response is valid for one connection.
+ * <p>A peer describes its log in the response to a stale read, which needs no leader. The response is valid for one
+ * connection.
  *
- * <p>The RPCs of a silent peer are rejected, because mixed histories cannot be separated again. A peer of an older build responds without a
- * history, and is trusted.
+ * <p>The RPCs of a silent peer are rejected, because mixed histories cannot be separated again. A peer of an older
+ * build responds without a history, and is trusted.
  *
  * <p>Thread-safe. Never blocks.
  */
 public final class LogIdentity {
-    /** An RPC waits this long for its sender's response. The sender of a rejected RPC retries. */
+    /**
+     * An incoming RPC waits at most this long for its sender to describe its log. The RPC is then rejected, and the
+     * sender retries.
+     */
     private static final Duration RPC_DELAY = Duration.ofSeconds(2);
 
     private static final Duration RESPONSE_TIMEOUT = Duration.ofSeconds(5);
     /** Maximum number of senders outside the configuration whose addresses are remembered. */
-    private static final int MAX_STRANGERS = 100;
+    private static final int MAX_UNLISTED_SENDERS = 100;
 
     final NodeId self;
-    private final OwnLog own;
+    private final OwnLog ownLog;
     private final Supplier<Collection<RaftPeer>> members;
     private final MemberTransport client;
     private final Ticker time;
     private final boolean isOfApplication;
     /** Senders that are neither members nor listed, with the addresses from their own RPCs. */
-    private final Map<NodeId, RaftPeer> strangers = new ConcurrentHashMap<>();
-    /** Peers with a running poll. */
-    private final Set<NodeId> polled = ConcurrentHashMap.newKeySet();
+    private final Map<NodeId, RaftPeer> unlistedSenders = new ConcurrentHashMap<>();
+    /** Peers to which a periodic log request is in flight. */
+    private final Set<NodeId> pollsInFlight = ConcurrentHashMap.newKeySet();
 
     private final Map<NodeId, Long> respondedNanos = new ConcurrentHashMap<>();
     private final Map<NodeId, String> mismatches = new ConcurrentHashMap<>();
-    /** Peers whose last response described another log. */
+    /** Peers whose last response showed a different history or a diverged log. */
     private final Map<NodeId, Conflict> conflicts = new ConcurrentHashMap<>();
 
-    /** Peers that abstained in their last response. A candidate with an empty log may begin to wait after an earlier one. */
+    /**
+     * Peers whose last response said that they abstain from elections. This invalidates a connection's cached response,
+     * because a peer with an empty log may start to abstain later.
+     */
     private final Set<NodeId> abstaining = ConcurrentHashMap.newKeySet();
 
-    private volatile boolean polls = true;
+    private volatile boolean isPolling = true;
 
-    /** This node's side of the comparison. */
+    /** This node's own log, with which the peers' logs are compared. */
     interface OwnLog {
         /** The history of the committed entries, or null if there is none yet. */
         @Nullable
         UUID history();
 
-        /** See {@link Commits}. */
+        /** Returns the summary of this node's committed entries; see {@link Commits}. */
         List<Commit> commits();
 
-        /** Gets each response, before the RPC that waits for it goes on. */
+        /**
+         * Called for each response that does not conflict with this node's log, before any RPC that waits for the
+         * response continues.
+         */
         void onReply(NodeId member, MemberLog reply);
     }
 
-    /** {@code isSilent} is true if the peer has stopped responding since. It is then no longer reported, but its RPCs are still rejected. */
+    /**
+     * A conflict between a peer's log and this node's. If the peer has stopped responding ({@code isSilent}), the
+     * status omits the conflict, but the peer's RPCs are still rejected.
+     */
     private record Conflict(boolean hasDiverged, boolean isSilent) {}
 
-    /** A sender's log, and the reason to reject its RPCs. */
+    /** A sender's description of its log, and the reason to reject its RPCs, if any. */
     record Identity(MemberLog log, Optional<String> rejection) {}
 
-    /** The sender on one connection. A restarted peer has a new connection. */
+    /**
+     * Caches a peer's description of its log for one connection. A restarted peer reconnects, and so is queried again.
+     */
     static final class Sender {
         private @Nullable CompletableFuture<MemberLog> response;
     }
@@ -101,13 +117,13 @@ public final class LogIdentity {
      */
     LogIdentity(
             NodeId self,
-            OwnLog own,
+            OwnLog ownLog,
             Supplier<Collection<RaftPeer>> members,
             Function<Supplier<Collection<RaftPeer>>, MemberTransport> clients,
             Ticker time,
             boolean isOfApplication) {
         this.self = self;
-        this.own = own;
+        this.ownLog = ownLog;
         this.members = members;
         this.client = clients.apply(() -> peers().values());
         this.time = time;
@@ -122,15 +138,18 @@ public final class LogIdentity {
         conflicts.keySet().retainAll(all);
         abstaining.retainAll(all);
         for (NodeId peer : all) {
-            if (polls && polled.add(peer)) {
-                var unused = request(peer).whenComplete((reply, failure) -> polled.remove(peer));
+            if (isPolling && pollsInFlight.add(peer)) {
+                var unused = request(peer).whenComplete((reply, failure) -> pollsInFlight.remove(peer));
             }
         }
     }
 
-    /** The clients are about to close. From now on, the last responses decide. */
+    /**
+     * Stops querying the peers, because the clients are about to close. Later RPCs are accepted or rejected based on
+     * the responses received so far.
+     */
     void stopPolling() {
-        polls = false;
+        isPolling = false;
     }
 
     /**
@@ -142,13 +161,13 @@ public final class LogIdentity {
         CompletableFuture<MemberLog> response;
         synchronized (sender) {
             response = sender.response;
-            if (polls && (response == null || (response.isDone() && !isFinal(from, response)))) {
+            if (isPolling && (response == null || (response.isDone() && !isReusable(from, response)))) {
                 // A sender without an address is a candidate outside the configuration, which gets no vote anyway.
-                response = knows(from, address) ? request(from) : null;
+                response = resolveAddress(from, address) ? request(from) : null;
                 sender.response = response;
             }
         }
-        if (response == null || (!polls && response.isCompletedExceptionally())) {
+        if (response == null || (!isPolling && response.isCompletedExceptionally())) {
             return CompletableFuture.completedFuture(identity(from, MemberLog.unknown(from)));
         }
         CompletableFuture<Identity> identity = response.handle((reply, failure) -> reply != null
@@ -162,8 +181,11 @@ public final class LogIdentity {
                         rejected(from, " has not said yet to which history of the group it belongs"));
     }
 
-    /** Returns false if a new response may differ. A peer's log may get a history, and the peer may vote again, while its process runs. */
-    private boolean isFinal(NodeId from, CompletableFuture<MemberLog> response) {
+    /**
+     * Returns true if the cached response can be reused. A peer that was rejected or abstained is queried again,
+     * because it may get a history or regain its vote without reconnecting.
+     */
+    private boolean isReusable(NodeId from, CompletableFuture<MemberLog> response) {
         if (response.isCompletedExceptionally()) {
             return false;
         }
@@ -178,7 +200,7 @@ public final class LogIdentity {
         if (conflict != null && conflict.hasDiverged()) {
             return rejected(from, " has a log that has diverged from that of " + self);
         }
-        UUID history = own.history();
+        UUID history = ownLog.history();
         return conflict != null || (history != null && !reply.fits(history.toString()))
                 ? rejected(from, " belongs to another history of the group than " + self)
                 : new Identity(reply, Optional.empty());
@@ -188,18 +210,18 @@ public final class LogIdentity {
         return new Identity(MemberLog.unknown(from), Optional.of(from + reason));
     }
 
-    private boolean knows(NodeId member, @Nullable RaftPeer address) {
+    private boolean resolveAddress(NodeId member, @Nullable RaftPeer address) {
         if (members.get().stream().anyMatch(peer -> RaftIds.nodeId(peer).equals(member))) {
             return true;
         }
-        if (address != null && strangers.size() < MAX_STRANGERS) {
-            strangers.put(member, address);
+        if (address != null && unlistedSenders.size() < MAX_UNLISTED_SENDERS) {
+            unlistedSenders.put(member, address);
         }
-        return strangers.containsKey(member);
+        return unlistedSenders.containsKey(member);
     }
 
     private Map<NodeId, RaftPeer> peers() {
-        Map<NodeId, RaftPeer> peers = new LinkedHashMap<>(strangers);
+        Map<NodeId, RaftPeer> peers = new LinkedHashMap<>(unlistedSenders);
         members.get().forEach(peer -> peers.put(RaftIds.nodeId(peer), peer));
         peers.remove(self);
         return peers;
@@ -215,10 +237,13 @@ public final class LogIdentity {
                     }
                     throw new CompletionException(failure);
                 })
-                .whenComplete((reply, failure) -> note(member, reply));
+                .whenComplete((reply, failure) -> recordResponse(member, reply));
     }
 
-    /** An application's own state machine may respond to every query with nothing, or with something else. */
+    /**
+     * Treats an undecodable response as an unknown log, because an application's state machine may reply to the query
+     * with empty or unrelated bytes.
+     */
     private static MemberLog decode(NodeId member, ByteString response) {
         try {
             return StatusMessages.decodeLog(response);
@@ -227,7 +252,7 @@ public final class LogIdentity {
         }
     }
 
-    private void note(NodeId member, @Nullable MemberLog reply) {
+    private void recordResponse(NodeId member, @Nullable MemberLog reply) {
         if (reply == null) {
             conflicts.computeIfPresent(member, (id, conflict) -> new Conflict(conflict.hasDiverged(), true));
             return;
@@ -237,18 +262,21 @@ public final class LogIdentity {
         } else {
             abstaining.remove(member);
         }
-        UUID history = own.history();
+        UUID history = ownLog.history();
         if (history != null && reply.hasOther(history.toString())) {
             conflicts.put(member, new Conflict(false, false));
-        } else if (Commits.conflict(own.commits(), reply.commits())) {
+        } else if (Commits.conflict(ownLog.commits(), reply.commits())) {
             conflicts.put(member, new Conflict(true, false));
         } else {
             conflicts.remove(member);
-            own.onReply(member, reply);
+            ownLog.onReply(member, reply);
         }
     }
 
-    /** Sends the requests of this node's users to {@code group}. Members with another history respond, too. */
+    /**
+     * Returns a transport for sending user requests to the members in {@code group}. It also reaches members with a
+     * different history.
+     */
     public MemberTransport transport(Supplier<Collection<RaftPeer>> group) {
         return MemberTransport.of(self, group, this::send);
     }
@@ -266,7 +294,10 @@ public final class LogIdentity {
         });
     }
 
-    /** A sentence about the first member whose secret or TLS settings differed, and that has not responded since. */
+    /**
+     * Returns a message about the first member that is unreachable because its secret or TLS settings differ from this
+     * node's, if there is one.
+     */
     Optional<String> mismatch() {
         return mismatches.entrySet().stream()
                 .min(Map.Entry.comparingByKey())
@@ -278,13 +309,13 @@ public final class LogIdentity {
         return Optional.ofNullable(respondedNanos.get(member)).map(at -> Duration.ofNanos(time.nanoTime() - at));
     }
 
-    /** Returns true if the member responds, and its log has another history or has diverged. */
+    /** Returns true if the member responds, and its log has a different history or has diverged. */
     public boolean isOther(NodeId member) {
         Conflict conflict = conflicts.get(member);
         return conflict != null && !conflict.isSilent();
     }
 
-    /** Reports the members with another log. */
+    /** Reports the members whose logs have a different history or have diverged from this node's. */
     public List<Problem> problems() {
         List<Problem> problems = new ArrayList<>();
         List<NodeId> others = reported(false);

@@ -20,8 +20,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * The durable state of a node's Raft directory at one moment.
  *
- * <p><b>Format:</b> {@link #MAGIC}, the components in their order as {@link DataOutputStream} writes them, and a CRC32C of all that. The history
- * is text, and empty for null. The list begins with its size in one byte. Later bytes are ignored.
+ * <p><b>Format:</b> {@link #MAGIC}, the components in their order as {@link DataOutputStream} writes them, and a CRC32C
+ * of all that. The history is text, and empty for null. The list begins with its size in one byte. Later bytes are
+ * ignored.
  *
  * @param history null if no writer session was committed yet
  * @param term the term in {@code raft-meta}
@@ -29,7 +30,7 @@ import org.jspecify.annotations.Nullable;
  * @param lastEntry the last entry on the disk
  * @param configurationIndex the index of the last configuration that was applied from the log, or -1
  * @param hasOtherVoters true if that configuration has a voter besides this node
- * @param lostIndex an index beyond the log that another member knows it to have had, or -1
+ * @param lostIndex an index that the log once reached according to another member, but no longer contains, or -1
  * @param commits see {@link Commits}
  */
 record LogPosition(
@@ -45,10 +46,10 @@ record LogPosition(
     /** "FRLOGPO" and the version 1. */
     private static final long MAGIC = 0x46524c4f47504f01L;
 
-    /** No position is longer. */
+    /** Upper bound on the size of a serialized position. */
     static final int MAX_BYTES = 4096;
 
-    /** Returns false if this position is known to be of another log than one with the history {@code other}. */
+    /** Returns true unless this position's history and {@code other} are both known and differ. */
     boolean mayBeOf(@Nullable UUID other) {
         return history == null || other == null || history.equals(other);
     }

@@ -12,7 +12,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state of this node's Raft log, from which its {@link Standing} follows. Each state has its transitions in {@link #next}.
+ * The state of this node's Raft log, from which its {@link Standing} follows. Each state has its transitions in
+ * {@link #next}.
  *
  * <pre>
  *   Unopened → Bootstrapping → Open
@@ -20,7 +21,8 @@ import org.jspecify.annotations.Nullable;
  *       └─────────→ Lost ←──────┘
  * </pre>
  *
- * <p>A node has two witnesses of a loss: its {@link LogWitness}, and the other members, who know its last writer session.
+ * <p>A node detects lost log entries in two ways: from its own {@link LogWitness}, and from the other members, which
+ * know its last writer session.
  *
  * <p>Any thread may read a state. One thread at a time calls {@link #next}.
  */
@@ -31,11 +33,11 @@ sealed interface LogState {
         return standing().is(kind);
     }
 
-    /** Null while the state is {@link Unopened}. */
+    /** Returns the Raft log, or null while the state is {@link Unopened}. */
     @Nullable
     LocalLog log();
 
-    /** Returns the state that follows from these facts, which may be this one. */
+    /** Returns the next state for the given inputs, or this state if nothing changes. */
     LogState next(Facts facts);
 
     /**
@@ -55,12 +57,13 @@ sealed interface LogState {
     record Response(NodeId member, MemberLog log) {}
 
     /**
-     * The facts of the moment at which Ratis opened the log.
+     * The values that were captured when Ratis opened the log.
      *
-     * @param index the last entry that the log or its record had
-     * @param formerHistory the history in the record, or null
+     * @param index the last index in the log or in the {@link LogWitness}, whichever is higher
+     * @param formerHistory the history that the {@link LogWitness} has recorded, or null
      * @param timeout the time that the members have to respond to a bootstrap
-     * @param keepsId returns true if the node may keep its id after the loss that this member proves
+     * @param keepsId returns true if the node may keep its id even though the given member's response proves that it
+     *     lost log entries
      */
     record Start(
             NodeId self,
@@ -84,36 +87,45 @@ sealed interface LogState {
 
         @Override
         public LogState next(Facts facts) {
-            Standing found = witness.examine(facts.log());
-            if (found.is(Kind.LOST)) {
-                return new Lost(facts.log(), found, -1, false);
+            Standing initialStanding = witness.examine(facts.log());
+            if (initialStanding.is(Kind.LOST)) {
+                return new Lost(facts.log(), initialStanding, -1, false);
             }
-            return (enrollment == null ? openForApplication(facts, found) : openForNode(enrollment, facts, found))
+            return (enrollment == null
+                            ? openForApplication(facts, initialStanding)
+                            : openForNode(enrollment, facts, initialStanding))
                     .next(facts);
         }
 
-        /** The application decides if an empty log takes part, so a node that it has started with one keeps its id. */
-        private LogState openForApplication(Facts facts, Standing found) {
+        /**
+         * Opens the log in an application's own server, without a bootstrap check. If the application started the node
+         * with an empty log, the node keeps its id even if a member proves that it had entries before.
+         */
+        private LogState openForApplication(Facts facts, Standing initialStanding) {
             boolean wasEmpty = facts.log().isEmpty();
             return new Open(
-                    facts.log(), start(facts, Duration.ofNanos(Long.MAX_VALUE), member -> wasEmpty), found, null);
+                    facts.log(),
+                    start(facts, Duration.ofNanos(Long.MAX_VALUE), member -> wasEmpty),
+                    initialStanding,
+                    null);
         }
 
-        private LogState openForNode(Enrollment own, Facts facts, Standing found) {
-            // A listener has promised nothing, so it keeps its id.
+        private LogState openForNode(Enrollment settings, Facts facts, Standing initialStanding) {
+            // A listener never counts towards a quorum, so it may keep its id after it has lost log entries.
             Start start = start(
                     facts,
-                    own.timeout(),
-                    member -> own.isListedAsListener() || (own.isListener() && !member.hasVoter(self)));
-            if (facts.log().isEmpty() && !own.isListedAsListener()) {
-                Bootstrap bootstrap =
-                        new Bootstrap(self, own.listed(), own.joins(), own.isListener(), start.formerHistory());
+                    settings.timeout(),
+                    member -> settings.isListedAsListener() || (settings.isListener() && !member.hasVoter(self)));
+            if (facts.log().isEmpty() && !settings.isListedAsListener()) {
+                Bootstrap bootstrap = new Bootstrap(
+                        self, settings.listed(), settings.joins(), settings.isListener(), start.formerHistory());
                 return new Bootstrapping(facts.log(), start, bootstrap, standing);
             }
-            // The record begins when a listener has caught up, so a restart during its first replay keeps it from
-            // voting.
-            boolean isNewListener = own.isListener() && found.is(Kind.VOTING) && witness.formerIndex() < 0;
-            return new Open(facts.log(), start, isNewListener ? Bootstrap.NEW_LISTENER : found, null);
+            // A listener first records its log position when it has caught up. Without a recorded position, it was
+            // restarted during its first replay, and must still abstain.
+            boolean isNewListener =
+                    settings.isListener() && initialStanding.is(Kind.VOTING) && witness.formerIndex() < 0;
+            return new Open(facts.log(), start, isNewListener ? Bootstrap.NEW_LISTENER : initialStanding, null);
         }
 
         private Start start(Facts facts, Duration timeout, Predicate<MemberLog> keepsId) {
@@ -122,11 +134,15 @@ sealed interface LogState {
         }
     }
 
-    /** The log is empty, and {@link Bootstrap} decides anew with each response. The standing is {@code WAITING}, {@code ABSENT} or {@code VOTING}. */
+    /**
+     * The log is empty, and {@link Bootstrap} re-evaluates the standing after each response. The standing is
+     * {@code WAITING}, {@code ABSENT} or {@code VOTING}.
+     */
     record Bootstrapping(LocalLog log, Start start, Bootstrap bootstrap, Standing standing) implements LogState {
         @Override
         public LogState next(Facts facts) {
-            // A sole voter writes its first entry without an RPC, also while it must wait.
+            // A first entry does not end the WAITING standing, because a sole voter elects itself and writes one
+            // without any RPC that could be rejected.
             if (!log.isEmpty() && !standing.is(Kind.WAITING)) {
                 return new Open(log, start, bootstrap.afterFirstEntry(), null);
             }
@@ -138,14 +154,14 @@ sealed interface LogState {
             if (decided.is(Kind.LOST)) {
                 return new Lost(log, decided, -1, true);
             }
-            Problem why = decided.problem();
-            if (decided.is(Kind.WAITING) && why != null && facts.mismatch().isPresent()) {
+            Problem problem = decided.problem();
+            if (decided.is(Kind.WAITING) && problem != null && facts.mismatch().isPresent()) {
                 decided = new Standing(
                         Kind.WAITING,
                         new Problem(
-                                why.code(),
-                                why.facts(),
-                                why.sentence() + ". " + facts.mismatch().get()));
+                                problem.code(),
+                                problem.facts(),
+                                problem.sentence() + ". " + facts.mismatch().get()));
             }
             return new Bootstrapping(log, start, bootstrap, decided);
         }
@@ -154,8 +170,8 @@ sealed interface LogState {
     /**
      * The log accepts entries. The standing is {@code VOTING} or {@code RECOVERING}.
      *
-     * <p>A node that is behind its record gets its term back from the record, and recovers. If only a member knows of the loss, the node does not
-     * know its votes, and is {@link Lost}.
+     * <p>If the {@link LogWitness} detects lost entries, it also restores the term, so the node can recover. If only
+     * another member detects the loss, the node cannot know how it has voted, and becomes {@link Lost}.
      *
      * @param removedBy a member whose group does not contain this node any more, or null
      */
@@ -180,10 +196,11 @@ sealed interface LogState {
                     remover = member.members().contains(start.self()) ? null : member.id();
                 }
             }
-            // An open session proves that a leader, which the others have elected, has sent all its entries.
-            boolean isOtherLog =
+            // Recovery ends when this node has caught up with a leader that the others elected, or when the log has a
+            // new history, to which the lost entries do not belong.
+            boolean hasNewHistory =
                     history != null && start.formerHistory() != null && !history.equals(start.formerHistory());
-            boolean hasRecovered = standing.is(Kind.RECOVERING) && (facts.isCurrent() || isOtherLog);
+            boolean hasRecovered = standing.is(Kind.RECOVERING) && (facts.isCurrent() || hasNewHistory);
             return new Open(log, start, hasRecovered ? Standing.VOTING : standing, remover);
         }
 
@@ -205,7 +222,7 @@ sealed interface LogState {
     }
 
     /**
-     * The node cannot tell which votes and entries it has promised. This state never ends.
+     * The node no longer knows which votes it has granted and which entries it has acknowledged. This state is final.
      *
      * @param provenIndex an entry that the log had according to a member, or -1
      */

@@ -28,16 +28,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records the {@link LogPosition} below the storage root, so that a node notices at its start if its Raft directory is older than it was. Ratis
- * cannot notice that: a log without its last segments looks like the log of a slow follower.
+ * Records the {@link LogPosition} below the storage root, so that a node notices at its start if its Raft directory has
+ * been rolled back. Ratis cannot notice that: a log without its last segments looks like the log of a slow follower.
  *
- * <p>The record follows the Raft directory and is never ahead of it, so Raft never waits for the disk of the files. It is written right after each
- * change, which survives a kill, and fsynced once a second. The price is that a copy of the Raft directory goes unnoticed if it is only
- * milliseconds older than a kill. The journal cannot replace the record, because it knows neither the term nor the entries whose files are
- * not published.
+ * <p>The position is recorded asynchronously and is never ahead of the Raft directory, so Raft never waits for the disk
+ * of the files. It is written right after each change, which survives a kill, and fsynced once a second. As a result, a
+ * rollback goes unnoticed if it loses only the last milliseconds before a kill. The journal cannot replace the record,
+ * because it knows neither the term nor the entries whose files are not published.
  *
- * <p>A node that is behind its record keeps its id, because a new id would need an operator wherever ids are fixed. The commit indexes that
- * Ratis reports are no witness of a loss, because a follower may report more than it has on its disk.
+ * <p>A node whose log is behind the recorded position keeps its id, because a new id would need an operator wherever
+ * ids are fixed. The commit indexes that Ratis reports cannot prove a loss, because a follower may report more than it
+ * has on its disk.
  *
  * <p>Thread-safe. The lock of this object is held while the file is written.
  */
@@ -48,9 +49,12 @@ public final class LogWitness implements AutoCloseable {
     private final NodeId self;
     private final Path file;
     private final NodeLog log;
-    /** The record of the previous process with this node's id, or null. */
+    /** The position that the previous process recorded, or null if there is none for this node id. */
     private final @Nullable LogPosition former;
-    /** The history of the files and the last log index in their journal. The only witness after an upgrade from a build without the record. */
+    /**
+     * The history and the last log index in the store's journal. Used to detect a rollback only if no position is
+     * recorded, as after an upgrade from an older build.
+     */
     private final @Nullable Journaled journal;
 
     private final AtomicBoolean needsSync = new AtomicBoolean();
@@ -60,7 +64,7 @@ public final class LogWitness implements AutoCloseable {
     private boolean isClosed;
     private boolean hasLoss;
 
-    /** Reads the record. The caller holds the lock of the storage root. */
+    /** Reads the recorded log position. The caller holds the lock of the storage root. */
     public LogWitness(NodeId self, Path storageRoot, @Nullable Journaled journal, NodeLog log) {
         this.self = self;
         this.file = storageRoot.resolve(FilePath.RESERVED_SEGMENT).resolve(FILE_NAME);
@@ -87,8 +91,9 @@ public final class LogWitness implements AutoCloseable {
     }
 
     /**
-     * Restores the term and the vote in {@code raft-meta} if that file is missing or older than the record. Otherwise the node could vote twice in
-     * a term, or follow a deposed leader. Call this before Ratis opens the directory.
+     * Restores the term and the vote in {@code raft-meta} if that file is missing or older than the recorded position.
+     * Otherwise the node could vote twice in a term, or follow a deposed leader. Call this before Ratis opens the
+     * directory.
      *
      * @param current the directory {@code current} of the group
      */
@@ -123,7 +128,7 @@ public final class LogWitness implements AutoCloseable {
         log.warn(LOG, "{} is missing or older than it was: restores the term {}", metadata, former.term());
         hadOlderTerm = true;
         stored.setProperty("term", Long.toString(former.term()));
-        // A vote for itself keeps the node from voting for anybody in this term.
+        // Recording a vote for itself prevents the node from voting for another candidate in this term.
         stored.setProperty("votedFor", self.value());
         DurableFiles.LOCAL.replace(
                 metadata, AtomicFileOutputStream.TMP_EXTENSION, replacement -> stored.store(replacement, ""));
@@ -135,12 +140,15 @@ public final class LogWitness implements AutoCloseable {
         return former == null ? null : former.history();
     }
 
-    /** The index of the last entry that this node had before this start, as far as the record knows. */
+    /** Returns the last log index that the previous process recorded, or -1. */
     long formerIndex() {
         return former == null ? -1 : former.lastEntry().getIndex();
     }
 
-    /** Compares the Raft directory with the record. Call this at the start, before the log changes. */
+    /**
+     * Compares the Raft directory with the recorded position to detect a rollback. Call this at the start, before the
+     * log changes.
+     */
     Standing examine(LocalLog local) {
         TermIndex last = local.lastEntry();
         UUID history = local.expectedHistory();
@@ -148,33 +156,35 @@ public final class LogWitness implements AutoCloseable {
             boolean isBehindJournal =
                     journal != null && journal.history().equals(history) && last.getIndex() < journal.index();
             return journal != null && isBehindJournal && !local.isOnlyVoter()
-                    ? recovering(shorter(last, journal.index()))
+                    ? recovering(describeShortLog(last, journal.index()))
                     : Standing.VOTING;
         }
         if (last.getIndex() < former.lostIndex() && !local.isEmpty()) {
-            return lost("The Raft directory is older than it was: " + shorter(last, former.lostIndex()));
+            return lost("The Raft directory is older than it was: " + describeShortLog(last, former.lostIndex()));
         }
         if (former.hasOtherVoters()
                 && local.configurationIndex() < former.configurationIndex()
                 && former.configurationIndex() <= last.getIndex()) {
-            // No leader sends an entry again that the log has passed.
+            // The node cannot recover: its log is already past the configuration entry, so no leader will send that
+            // entry again.
             return lost("The list of members in the Raft directory (raft-meta.conf) is missing or older than it was");
         }
         if (local.isOnlyVoter()) {
-            // The only voter has promised nothing to anybody, unless it has forgotten the others.
+            // A sole voter may continue after a rollback, because no other node relies on its log. The exception is a
+            // rollback to a time before other voters were added.
             return former.hasOtherVoters() && !local.contains(former.lastEntry())
                     ? lost("This node is the only voter in its Raft directory, but its group had more")
                     : Standing.VOTING;
         }
         if (last.compareTo(former.lastEntry()) < 0) {
-            return recovering(shorter(last, former.lastEntry().getIndex()));
+            return recovering(describeShortLog(last, former.lastEntry().getIndex()));
         }
         return hadOlderTerm ? recovering("raft-meta had lost the term " + former.term()) : Standing.VOTING;
     }
 
-    private static String shorter(TermIndex last, long had) {
+    private static String describeShortLog(TermIndex last, long formerIndex) {
         return "its log " + (last.getIndex() < 0 ? "is empty" : "ends at entry " + last.getIndex())
-                + ", and had reached entry " + had;
+                + ", and had reached entry " + formerIndex;
     }
 
     private static Standing recovering(String evidence) {
@@ -219,23 +229,26 @@ public final class LogWitness implements AutoCloseable {
 
     /** The committed entries that this node has seen in the log of {@code history}; see {@link Commits}. */
     List<Commit> commits(@Nullable UUID history) {
-        LogPosition now = recorded;
-        return now != null && history != null && history.equals(now.history()) ? now.commits() : List.of();
+        LogPosition position = recorded;
+        return position != null && history != null && history.equals(position.history())
+                ? position.commits()
+                : List.of();
     }
 
-    /** Writes the present position if it has changed. Blocks. */
+    /** Writes the current log position to the file if it has changed. Blocks. */
     synchronized void record(LocalLog local) {
         LogPosition before = recorded;
-        // A log that was bootstrapped again, or that the only voter has rolled back, does not continue the record.
+        // Discard the recorded commit summary if the group was bootstrapped again, or if a sole voter has restarted,
+        // because its log may have been rolled back.
         boolean continues = before != null
                 && before.history() != null
                 && before.history().equals(local.history())
                 && !(before.equals(former) && local.isOnlyVoter());
         try {
-            LogPosition now = isClosed || hasLoss ? null : local.position(continues ? before : null);
-            if (now != null && !now.equals(before)) {
-                write(now.toBytes());
-                recorded = now;
+            LogPosition position = isClosed || hasLoss ? null : local.position(continues ? before : null);
+            if (position != null && !position.equals(before)) {
+                write(position.toBytes());
+                recorded = position;
                 needsSync.set(true);
             }
         } catch (IOException e) {
@@ -243,7 +256,10 @@ public final class LogWitness implements AutoCloseable {
         }
     }
 
-    /** Overwrites in place, which needs no free space. Not through a channel, which an interrupt would close. */
+    /**
+     * Overwrites the file in place, which needs no free space. Avoids {@code FileChannel}, because an interrupt would
+     * close the channel.
+     */
     private void write(byte[] bytes) throws IOException {
         RandomAccessFile open = out;
         if (open == null) {
@@ -259,7 +275,10 @@ public final class LogWitness implements AutoCloseable {
         open.write(bytes);
     }
 
-    /** Makes the record durable. Blocks, without the lock, so that a slow disk delays no later record. */
+    /**
+     * Fsyncs the recorded position. Blocks without holding the lock, so that a slow fsync does not delay the next
+     * write.
+     */
     void sync() {
         try {
             if (needsSync.getAndSet(false)) {

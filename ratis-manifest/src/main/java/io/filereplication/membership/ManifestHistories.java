@@ -14,10 +14,13 @@ import java.util.concurrent.CompletionException;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 
 /**
- * The histories of a group with a manifest. Uses the request about a member's log, which every build that ships snapshots supports.
+ * Looks up the history ids of this node and of other members, for the snapshot transfer of a group with a manifest. It
+ * sends the same log request as {@link LogIdentity}, which every build with snapshot transfer supports.
  *
- * @param transport also reaches the members that only a leader's notification has named, because a new member knows no others
- * @param isOfApplication true if an application's state machine contains the manifest, and so may not support the request
+ * @param transport also reaches the members that only a leader's notification has named, because a new member knows no
+ *     others
+ * @param isOfApplication true if an application's state machine contains the manifest, and so may not support the
+ *     request
  */
 public record ManifestHistories(NodeId self, Manifest manifest, MemberTransport transport, boolean isOfApplication)
         implements Histories {

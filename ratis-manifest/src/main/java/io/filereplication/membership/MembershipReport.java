@@ -40,7 +40,7 @@ public record MembershipReport(
         });
     }
 
-    /** All other problems. */
+    /** Returns the membership problems other than {@link #exclusion}. */
     public List<Problem> problems() {
         LogIdentity peers = participation.peers();
         List<Problem> problems = new ArrayList<>(peers.problems());
@@ -64,7 +64,8 @@ public record MembershipReport(
                                     + " state machine. If none will ever run without it again, call forceFirstEntry()")
                     .with("members", waitedFor));
         }
-        // Without these nodes, files have fewer copies than the list promises.
+        // Report nodes that the settings list but the group never added, because files then have fewer copies than the
+        // operator expects.
         Set<NodeId> absent = members.listedButNeverMembers(
                 id -> manifest.session(id) != null || peers.isOther(id) || manifest.history() == null);
         if (!absent.isEmpty()) {
@@ -79,11 +80,14 @@ public record MembershipReport(
         return problems;
     }
 
-    /** The group's configuration decides on the role, so a changed setting alone has no effect. */
-    private Optional<Problem> roleProblem(Enrollment own) {
-        NodeId self = RaftIds.nodeId(own.self());
+    /**
+     * Reports a listener that has no group, or a role in the settings that differs from the role in the Raft
+     * configuration. Changing the setting alone does not change the role.
+     */
+    private Optional<Problem> roleProblem(Enrollment settings) {
+        NodeId self = RaftIds.nodeId(settings.self());
         if (members.members().isEmpty()) {
-            boolean waits = own.isListener()
+            boolean waits = settings.isListener()
                     && (joining == null || members.allAndListed().size() <= 1);
             return waits
                     ? Optional.of(Code.LISTENER_ALONE.problem(
@@ -91,10 +95,10 @@ public record MembershipReport(
                                     + " let it join (setJoining) with the voters in its list (node.peers)"))
                     : Optional.empty();
         }
-        boolean isListener = members.peers(RaftPeerRole.LISTENER).contains(own.self());
-        boolean isOther = own.isListener() ? members.voters().contains(self) : isListener;
-        // A node that catches up, or that was removed, has a configuration of the past.
-        if (!isOther || !participation.isFollowing()) {
+        boolean isListener = members.peers(RaftPeerRole.LISTENER).contains(settings.self());
+        boolean roleDiffers = settings.isListener() ? members.voters().contains(self) : isListener;
+        // Report nothing while this node catches up or after its removal, because its configuration may be outdated.
+        if (!roleDiffers || !participation.isFollowing()) {
             return Optional.empty();
         }
         String role = isListener ? "listener" : "voter";

@@ -37,37 +37,48 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides which Raft RPCs pass, and when this node may serve and write, from its {@link LogState}. {@code ParticipationTest} checks these invariants:
+ * Decides which Raft RPCs pass, and when this node may serve and write, from its {@link LogState}.
+ * {@code ParticipationTest} checks these invariants:
  *
  * <ol>
- *   <li><b>A node that may have lost log entries neither grants nor receives votes.</b> Ratis cannot keep a node from campaigning, so the voter
- *       checks both sides: it requests the candidate's standing before it passes a vote request to Ratis.
- *   <li>A lost node stays lost and rejects every RPC, also while it closes. A rollback that a member has proven survives a restart.
- *   <li>An empty log accepts no entries until the members have shown that it always was empty, or a leader adds the node.
- *   <li>A node opens its writer session only after its first entry, so a session proves to the members that the node had a log.
- *   <li>Only a log that may vote replaces the record, so a restart finds any damage again.
- *   <li>Each decision follows from the present log and the sender's response, and never waits for the next periodic check.
+ *   <li><b>A node that may have lost log entries neither grants nor receives votes.</b> Ratis cannot keep a node from
+ *       campaigning, so the voter checks both sides: it requests the candidate's standing before it passes a vote
+ *       request to Ratis.
+ *   <li>A node in the state {@code LOST} never leaves it, and rejects every RPC, also while it closes. A rollback that
+ *       a member has proven survives a restart.
+ *   <li>A node with an empty log accepts no entries until the members have confirmed that it is new, or a leader adds
+ *       the node.
+ *   <li>A node opens its writer session only after its first entry, so a session proves to the members that the node
+ *       had a log.
+ *   <li>Only a node that may vote updates the position in its {@link LogWitness}, so a rollback is detected again after
+ *       a restart.
+ *   <li>Each decision follows from the present log and the sender's response, and never waits for the next periodic
+ *       check.
  * </ol>
  *
- * <p>Thread-safe, and never waits for a disk or a peer. Because of the last invariant, the calling thread runs a transition itself, in {@link
- * #update}. A serial executor would leave a window in which Ratis's threads read an outdated right to vote, and would end before the server does.
+ * <p>Thread-safe, and never waits for a disk or a peer. Because of the last invariant, the calling thread runs a
+ * transition itself, in {@link #update}. A serial executor would leave a window in which Ratis's threads read an
+ * outdated right to vote, and would end before the server does.
  */
 public final class Participation implements ManifestListener, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Participation.class);
-    /** Interval of the checks until the node may write. */
+    /** Interval of the periodic check during startup, until the node may write. */
     private static final Duration START_INTERVAL = Duration.ofMillis(50);
 
     private static final Duration INTERVAL = Duration.ofSeconds(1);
     /** Interval of the requests to all members during a bootstrap, until its timeout. */
     private static final Duration BOOTSTRAP_POLL = Duration.ofMillis(200);
-    /** The same while there is a leader. Without one it is {@link #INTERVAL}. */
+    /** Interval of the requests to all members while there is a leader. Without a leader, {@link #INTERVAL} applies. */
     private static final Duration IDLE_POLL = Duration.ofSeconds(10);
 
     private final NodeId self;
     private final Host host;
     private final LogWitness witness;
     private final LogIdentity peers;
-    /** False in an application's own server, where the application decides who is a member and when a group begins. */
+    /**
+     * False in an application's own server, where the application decides who is a member and when a group is
+     * bootstrapped.
+     */
     private final boolean managesMembers;
     /** True if the application's own state machine contains the manifest. */
     private final boolean isOfApplication;
@@ -75,10 +86,15 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final Runnable recordSoon;
     private final Runnable syncSoon;
 
-    /** True once a member has reported the history of a manifest, which shows that the group's log is not foreign. */
+    /**
+     * True once a member has reported the history of a manifest, which shows that the group's log does not belong to a
+     * different state machine.
+     */
     private volatile boolean hasMemberWithManifest;
 
-    /** The members whose last response came from a manifest that has no history yet. */
+    /**
+     * The members that have reported a manifest without a history, which means that the manifest has no log entry yet.
+     */
     private final Set<NodeId> withManifest = ConcurrentHashMap.newKeySet();
 
     private volatile boolean isFirstEntryForced;
@@ -105,7 +121,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
             Scheduler time,
             NodeLog log) {}
 
-    /** A Raft RPC, as far as it matters here. {@code address} is the sender's, if the RPC contains it. */
+    /**
+     * The parts of a Raft RPC that determine if it is accepted. {@code address} is the sender's address, if the RPC
+     * contains it.
+     */
     record Rpc(Type type, NodeId from, @Nullable RaftPeer address) {
         enum Type {
             VOTE,
@@ -140,12 +159,15 @@ public final class Participation implements ManifestListener, AutoCloseable {
         Standing first = managesMembers ? new Standing(Kind.WAITING, null) : Standing.VOTING;
         this.state = new Unopened(self, witness, enrollment, first);
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
-        this.recordSoon = onOneWorker(this::record, host.time());
-        this.syncSoon = onOneWorker(witness::sync, host.time());
+        this.recordSoon = coalescingTrigger(this::record, host.time());
+        this.syncSoon = coalescingTrigger(witness::sync, host.time());
     }
 
-    /** Returns a request to run {@code task}. Requests that wait are merged, so that a disk that hangs does not take all workers. */
-    private static Runnable onOneWorker(Runnable task, Scheduler workers) {
+    /**
+     * Returns a trigger that runs {@code task} on a worker. Pending triggers are coalesced, so a hanging disk blocks
+     * only one worker for this task.
+     */
+    private static Runnable coalescingTrigger(Runnable task, Scheduler workers) {
         SerialExecutor serial = new SerialExecutor(workers);
         AtomicBoolean isQueued = new AtomicBoolean();
         return () -> {
@@ -158,12 +180,12 @@ public final class Participation implements ManifestListener, AutoCloseable {
         };
     }
 
-    /** The logs of the other members. */
+    /** Returns the component that compares the other members' logs with this node's. */
     public LogIdentity peers() {
         return peers;
     }
 
-    // The only transition.
+    // State transitions.
 
     /** Brings the state up to date, with the response of a member if there is one. */
     private LogState update(LogState.@Nullable Response response) {
@@ -187,14 +209,17 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return state;
     }
 
-    /** Only a response changes the standing of an open log that votes, and nothing that of a lost one. So most RPCs take no lock. */
+    /**
+     * Returns the current state, and updates it first if necessary. Most RPCs skip the update and its lock, because
+     * {@code Lost} is final, and a voting {@code Open} state loses its vote only through a member's response.
+     */
     private LogState upToDate() {
         LogState now = state;
         boolean isSettled = now instanceof Lost || (now instanceof Open && now.is(Kind.VOTING));
         return isSettled ? now : update(null);
     }
 
-    // Answers for the other parts of this node.
+    // Queries from other components of this node.
 
     public Standing standing() {
         return state.standing();
@@ -207,20 +232,22 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * Returns true if this node may open its writer session. The leader of a foreign log would take this node's entries for its own, so only
-     * the leader opens the first session where that is possible. In an application's own group, the leader also has the newest members.
+     * Returns true if this node may open its writer session. In an application's server, the log may belong to a
+     * different state machine, which would misread our entries. There, only the leader opens the group's first session.
+     * The leader also knows the newest members, all of which need a manifest in an application's own group.
      */
     public boolean mayWrite() {
         if (!(state instanceof Open open)) {
             return false;
         }
         LocalLog log = open.log();
-        // A node that has lost its log must not wait for entries: in an idle group, only its session brings them.
+        // A node that has lost its log must be allowed to write before it has received entries, because in an idle
+        // group only its own write triggers replication.
         if (isOfApplication) {
             return !awaitsFirstEntry()
                     || (log.isLeaderReady() && withoutManifest().isEmpty());
         }
-        return managesMembers // otherwise the plugin may have got the id of an application's group
+        return managesMembers // In an application's server, first make sure that the group's log belongs to a manifest.
                 || (hasMemberWithManifest && log.hasLeader() && host.manifest().stopped() == null)
                 || host.manifest().history() != null
                 || (host.manifest().stopped() == null && (log.isLeaderReady() || log.expectedHistory() != null));
@@ -234,8 +261,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * The members that hold back the first entry of a manifest inside an application's state machine, because that entry would stop an older
-     * build of the application. A group without data is new, and begins with a majority.
+     * Returns the members that have not yet confirmed that their application's state machine contains a manifest. The
+     * manifest's first log entry waits for them, because it would stop an older build of the application. Empty for a
+     * new group without application data.
      */
     List<NodeId> withoutManifest() {
         LocalLog log = state.log();
@@ -246,12 +274,18 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 : List.of();
     }
 
-    /** Lets this node write although members are {@link #withoutManifest}. Takes effect with the next periodic check. */
+    /**
+     * Lets this node write even if {@link #withoutManifest} still lists members. Takes effect with the next periodic
+     * check.
+     */
     public void forceFirstEntry() {
         isFirstEntryForced = true;
     }
 
-    /** While its log is stuck, this node neither grants nor receives votes. With the highest priority, it would veto the others and win again. */
+    /**
+     * Makes this node neither grant nor receive votes while writes to its log hang. Otherwise, if it has the highest
+     * priority, it would reject all other candidates and be elected again.
+     */
     public void abstainFromVotes(boolean isStuck) {
         isLogStuck = isStuck;
     }
@@ -284,17 +318,26 @@ public final class Participation implements ManifestListener, AutoCloseable {
         return Optional.ofNullable(managesMembers ? remover() : null);
     }
 
-    /** Returns true until this process has caught up with the log. A node that is removed later stays removed. */
+    /**
+     * Returns true if this node may rejoin automatically after a removal, which is the case only until this process
+     * first catches up with the log.
+     */
     public boolean mayRejoin() {
         return !host.isCurrent().getAsBoolean();
     }
 
-    /** Returns true if a member reports the removal of this node. Unlike {@link #removedBy}, also in an application's own server. */
+    /**
+     * Returns true if a member reports the removal of this node. Unlike {@link #removedBy}, this also works in an
+     * application's own server.
+     */
     public boolean isRemoved() {
         return remover() != null;
     }
 
-    /** A leader shows that this node was added again, which the state notes only at the next check. */
+    /**
+     * Returns the member that reported this node's removal, or null. Also returns null as soon as this node has a
+     * leader again, because it must then have been re-added.
+     */
     private @Nullable NodeId remover() {
         return state instanceof Open open
                         && open.removedBy() != null
@@ -303,7 +346,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 : null;
     }
 
-    // Answers for other members.
+    // Requests from other members.
 
     /** Returns the response to {@code requester}'s request about this node's log. */
     public MemberLog describe(NodeId requester) {
@@ -318,7 +361,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                         witness.commits(log.history()));
     }
 
-    /** Completes with the reason to reject {@code rpc}, or with nothing. */
+    /** Completes with the reason to reject {@code rpc}, or with an empty result if the RPC is accepted. */
     CompletableFuture<Optional<String>> rejection(LogIdentity.Sender sender, Rpc rpc) {
         if (upToDate().is(Kind.LOST)) {
             return CompletableFuture.completedFuture(rejection(rpc, MemberLog.unknown(rpc.from())));
@@ -347,8 +390,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (rpc.type() == Rpc.Type.START_ELECTION) {
             return Optional.empty();
         }
-        // Ratis would tell such a candidate to shut down, although it may be waiting to be added. A file group
-        // returns to a server with its old log, even if the application's group returns without one.
+        // Reject a candidate that is not a member, because Ratis would tell it to shut down although it may be waiting
+        // to be added. In a file group, this also applies to candidates with log entries, because a re-added server
+        // still has the file group's old log.
         LocalLog log = now.log();
         if ((!isOfApplication || rpc.type() == Rpc.Type.EMPTY_VOTE)
                 && log != null
@@ -366,19 +410,20 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (host.isEstablished().getAsBoolean() && (log == null || log.isEmpty())) {
             return true;
         }
-        // The votes of a log without a history elect only the first leader of a new group, which must stay possible.
+        // In an application's server, a recovering node with an empty log may vote. Its vote can only elect the first
+        // leader of a new group, which the application must be able to bootstrap.
         boolean isNew = !managesMembers && now.is(Kind.RECOVERING) && log != null && log.isEmpty();
         return !now.is(Kind.VOTING) && !isNew;
     }
 
-    // The periodic check.
+    // Periodic polling of the members.
 
     /** Starts the periodic checks. Call this once. */
     public void start() {
         host.time().executeSoon(new Check());
     }
 
-    /** Schedules itself when it ends, so its fields need no lock. */
+    /** The periodic check. Each run schedules the next one, so runs never overlap and the fields need no lock. */
     private final class Check implements Runnable {
         private long nextPollNanos = host.time().nanoTime();
         private boolean hasCheckedConfiguration;
@@ -396,10 +441,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
                     syncSoon.run();
                 }
             } finally {
-                // A rollout may take days.
-                boolean isSoon =
+                // Use the long interval while members lack a manifest, because upgrading them may take days.
+                boolean usesShortInterval =
                         !mayWrite() && isStarting() && withoutManifest().isEmpty();
-                host.time().executeAgain(isSoon ? START_INTERVAL : INTERVAL, this);
+                host.time().executeAgain(usesShortInterval ? START_INTERVAL : INTERVAL, this);
             }
         }
 
@@ -436,7 +481,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
     }
 
-    // The record.
+    // Recording of the log position.
 
     /** Records the log's position soon. Does no I/O, so the apply thread may call this. */
     void logChanged() {
@@ -462,12 +507,15 @@ public final class Participation implements ManifestListener, AutoCloseable {
         }
     }
 
-    /** Call this before the clients close. The server outlives this object, and goes on rejecting the RPCs that were rejected before. */
+    /**
+     * Stops polling the members; call this before the clients close. The Raft server runs longer than this object, and
+     * continues to reject the same senders.
+     */
     public void stopPolling() {
         peers.stopPolling();
     }
 
-    /** Records the last position. */
+    /** Records the final log position in the {@link LogWitness}. */
     @Override
     public void close() {
         record();

@@ -35,11 +35,14 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     /** Addresses that take precedence over those in the configuration. */
     private final Map<RaftPeerId, RaftPeer> addresses;
     /** Cache of the members, which are needed for every file. A configuration object never changes, so the cache is valid for the same object. */
-    private volatile @Nullable Seen last;
-    /** A node that wants to join. Files are not exchanged with it yet, but it proves the secret at this address. */
-    private volatile @Nullable RaftPeer guest;
+    private volatile @Nullable CachedMembers cache;
+    /**
+     * A node that has requested to join. Its address is needed to verify that it knows the secret; no files are
+     * exchanged with it yet.
+     */
+    private volatile @Nullable RaftPeer joiningPeer;
 
-    private record Seen(@Nullable RaftConfiguration configuration, Set<NodeId> members, Set<NodeId> voters) {}
+    private record CachedMembers(@Nullable RaftConfiguration configuration, Set<NodeId> members, Set<NodeId> voters) {}
 
     /** {@code division} returns null while the server does not serve the group. */
     public RaftMembership(Supplier<RaftServer.@Nullable Division> division, Collection<RaftPeer> addresses) {
@@ -49,28 +52,28 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
 
     @Override
     public Set<NodeId> members() {
-        return seen().members();
+        return cachedMembers().members();
     }
 
     @Override
     public Set<NodeId> voters() {
-        return seen().voters();
+        return cachedMembers().voters();
     }
 
-    private Seen seen() {
+    private CachedMembers cachedMembers() {
         RaftConfiguration configuration = configuration();
         if (configuration == null) {
-            return new Seen(null, Set.of(), Set.of());
+            return new CachedMembers(null, Set.of(), Set.of());
         }
-        Seen seen = last;
-        if (seen == null || seen.configuration() != configuration) {
+        CachedMembers cached = cache;
+        if (cached == null || cached.configuration() != configuration) {
             Set<NodeId> voters = configuration.getCurrentPeers(RaftPeerRole.FOLLOWER).stream()
                     .map(RaftIds::nodeId)
                     .collect(Collectors.toUnmodifiableSet());
-            seen = new Seen(configuration, membersOf(configuration), voters);
-            last = seen;
+            cached = new CachedMembers(configuration, membersOf(configuration), voters);
+            cache = cached;
         }
-        return seen;
+        return cached;
     }
 
     /** Returns true if the log's committed entries make {@code id} a member. */
@@ -89,9 +92,9 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         return Collections.unmodifiableSet(members);
     }
 
-    /** Makes the addresses of a node known that is not a member yet. */
+    /** Registers the addresses of a joining node, so that {@link #peer} finds it before it is a member. */
     public void expect(RaftPeer joining) {
-        guest = joining;
+        joiningPeer = joining;
     }
 
     @Override
@@ -103,7 +106,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
         if (member != null) {
             return where(member);
         }
-        RaftPeer expected = guest;
+        RaftPeer expected = joiningPeer;
         return expected != null && RaftIds.nodeId(expected).equals(id) ? expected : null;
     }
 
@@ -158,7 +161,7 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     private @Nullable RaftConfiguration configuration() {
         RaftServer.Division served = division.get();
         RaftConfiguration configuration = served == null ? null : served.getRaftConf();
-        // A listener that waits to be added lists only itself, and is no member yet.
+        // A listener that waits to be added lists only itself, and is not a member yet.
         return configuration == null || configuration.getCurrentPeers().isEmpty() ? null : configuration;
     }
 }

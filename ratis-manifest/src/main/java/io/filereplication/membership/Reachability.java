@@ -21,17 +21,22 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds out which voters can connect to each other. Raft needs only the leader's own connections, but a write needs both directions and both
- * ports. In each round, a voter requests the {@link ReachReport} of each other voter, which also tests the Raft port, and connects to its data port.
+ * Finds out which voters can connect to each other. Raft needs only the leader's own connections, but a write needs
+ * both directions and both ports. In each round, a voter requests the {@link ReachReport} of each other voter, which
+ * also tests the Raft port, and connects to its data port.
  *
- * <p>Time is counted in rounds, so a process that was paused blames nobody. Thread-safe. Never blocks.
+ * <p>Timeouts are counted in probe rounds instead of seconds, so a pause of this process does not make its peers look
+ * unreachable. Thread-safe. Never blocks.
  */
 public final class Reachability {
     /** A port counts as reached for this many rounds after its last response. */
     private static final int REACHED_ROUNDS = 2;
     /** A port counts as blocked after this many rounds without a response. */
     private static final int BLOCKED_ROUNDS = 4;
-    /** A finding has an effect when it has lasted for this many rounds, because members notice a restart or a repair at different times. */
+    /**
+     * A blocked port is reported, or a better leader is chosen, only after the condition has lasted for this many
+     * rounds, because members notice a restart or a repair at different times.
+     */
     static final int STABLE_ROUNDS = 3;
 
     private final NodeId self;
@@ -48,7 +53,7 @@ public final class Reachability {
     private static final class Port {
         int silentRounds;
         boolean hasResponded;
-        boolean isProbed;
+        boolean isProbeInFlight;
 
         boolean isReached() {
             return hasResponded && silentRounds <= REACHED_ROUNDS;
@@ -62,7 +67,7 @@ public final class Reachability {
     private static final class Peer {
         final Port raft = new Port();
         final Port data = new Port();
-        /** Null before the first reply, and for an older build. */
+        /** The peer's latest report. Null before its first reply, and if it runs an older build. */
         @Nullable
         ReachReport report;
 
@@ -75,8 +80,11 @@ public final class Reachability {
             return raft.isReached() && data.isReached();
         }
 
-        /** Returns true if both ports have responded in the last round, and the peer reports all {@code links}. */
-        boolean isWell(int links) {
+        /**
+         * Returns true if both ports have responded in the last round, and the peer reports working connections to all
+         * {@code links} other voters.
+         */
+        boolean isHealthy(int links) {
             return raft.silentRounds == 0
                     && data.silentRounds == 0
                     && obstacle == null
@@ -97,7 +105,7 @@ public final class Reachability {
     }
 
     /**
-     * @param voters the other voters; none while this node takes no part
+     * @param voters the other voters; none while this node does not participate in the group
      * @param dataPort connects to the data port of a voter. Must not block
      */
     public Reachability(
@@ -111,14 +119,17 @@ public final class Reachability {
         this.mayLead = mayLead;
     }
 
-    /** Begins the next round. Call this once a second. While all links work, every other round is skipped, because probes are half of the work of an idle node. */
+    /**
+     * Starts the next round of probes. Call this once a second. While all links work, every other round is skipped,
+     * because probes are half of the work of an idle node.
+     */
     public void probe() {
         Set<NodeId> others = voters.others();
         Map<NodeId, Peer> all;
         synchronized (this) {
             hasSkippedRound = !hasSkippedRound
                     && peers.keySet().equals(others)
-                    && peers.values().stream().allMatch(peer -> peer.isWell(others.size()));
+                    && peers.values().stream().allMatch(peer -> peer.isHealthy(others.size()));
             if (hasSkippedRound) {
                 return;
             }
@@ -160,20 +171,23 @@ public final class Reachability {
     }
 
     private synchronized boolean beginProbe(Port port) {
-        boolean wasIdle = !port.isProbed;
-        port.isProbed = true;
+        boolean wasIdle = !port.isProbeInFlight;
+        port.isProbeInFlight = true;
         return wasIdle;
     }
 
     private synchronized void endProbe(Port port, @Nullable Throwable failure) {
-        port.isProbed = false;
+        port.isProbeInFlight = false;
         if (failure == null) {
             port.hasResponded = true;
             port.silentRounds = 0;
         }
     }
 
-    /** A peer whose Raft port is silent may be down, which the status reports in its own way. */
+    /**
+     * Returns the blocked ports between this node and the peer, or null. Also returns null if the peer's Raft port is
+     * silent, because the peer may simply be down, which the status reports separately.
+     */
     private @Nullable Obstacle obstacle(Peer peer) {
         ReachReport report = peer.report;
         if (!peer.raft.isReached()) {
@@ -188,7 +202,7 @@ public final class Reachability {
         return peer.data.isBlocked() ? new Obstacle(false, true, false) : null;
     }
 
-    /** This node's report. */
+    /** Returns this node's report of which voters it can reach. */
     public ReachReport report() {
         boolean isFit = mayLead.getAsBoolean();
         synchronized (this) {
@@ -207,8 +221,9 @@ public final class Reachability {
     }
 
     /**
-     * Orders the chain by sites if each voter has reported one. While a voter reports another order, this node waits only for voters of its own
-     * {@code site}, whose sequence is the same in every order. It never waits for a silent voter, because that one may have any order.
+     * Orders the relay chain by site if every voter has reported a site. To avoid circular waits while the voters
+     * disagree on the order, this node then uses only relays in its own {@code site}, whose relative order is always
+     * the same. A silent voter is not used as a relay, because its order is unknown.
      */
     public synchronized void arrange(Chain chain, String site) {
         Map<String, String> known = new HashMap<>(Map.of(self.value(), site));
@@ -226,7 +241,11 @@ public final class Reachability {
         return sites.containsValue("") ? Map.of() : sites;
     }
 
-    /** Like {@link ReachReport#links}, but with the uncertain links. The numbers are equal when the network has been the same for a while. */
+    /**
+     * Counts the voters whose connections with this node are not known to be blocked. In contrast,
+     * {@link ReachReport#links} counts only connections that are known to work. The two agree once the network is
+     * stable.
+     */
     synchronized int possibleLinks() {
         return select(peer -> !peer.raft.isBlocked()
                         && !peer.data.isBlocked()
@@ -234,15 +253,18 @@ public final class Reachability {
                 .size();
     }
 
-    /** A voter of an older build has no report, and is assumed to fare like the others. */
-    private boolean reachesThis(Peer peer, Predicate<ReachReport> says) {
+    /**
+     * Returns true if the peer can connect to this node. A peer of an older build sends no report, and is assumed to
+     * connect unless another voter reports this node as blocked.
+     */
+    private boolean reachesThis(Peer peer, Predicate<ReachReport> confirms) {
         ReachReport report = peer.report;
-        return report != null ? says.test(report) : reports().stream().noneMatch(other -> other.isBlocked(self));
+        return report != null ? confirms.test(report) : reports().stream().noneMatch(other -> other.isBlocked(self));
     }
 
-    private synchronized Set<NodeId> select(Predicate<Peer> which) {
+    private synchronized Set<NodeId> select(Predicate<Peer> filter) {
         return peers.entrySet().stream()
-                .filter(peer -> which.test(peer.getValue()))
+                .filter(peer -> filter.test(peer.getValue()))
                 .map(Map.Entry::getKey)
                 .collect(Collectors.toSet());
     }

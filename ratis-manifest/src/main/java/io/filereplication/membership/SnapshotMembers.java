@@ -24,8 +24,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The nodes that exchange snapshots of a group: its members, and nodes that are about to become members. A new voter needs a snapshot
- * before the group accepts it. Until then only the leader knows the new one, and the new one knows the members only from the leader.
+ * The nodes that exchange snapshots of a group: its members, and nodes that are about to become members. A new voter
+ * needs a snapshot before the group accepts it. Until then only the leader knows the new voter, and the new voter knows
+ * the members only from the leader.
  */
 public final class SnapshotMembers implements Membership, DataStreamAddresses {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotMembers.class);

@@ -6,7 +6,7 @@ import io.filereplication.Problem.Code;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The part that a node may take in its group.
+ * Describes whether a node may vote and accept log entries in its group.
  *
  * @param problem null if there is nothing to report
  */
@@ -15,15 +15,23 @@ public record Standing(Kind kind, @Nullable Problem problem) {
 
     /** Only a {@code VOTING} node grants or gets votes. */
     public enum Kind {
-        /** The log is as long as it ever was. */
+        /** The node has no sign of lost log entries, and takes part in elections. */
         VOTING,
-        /** The log is empty, and the members have not yet shown that it always was. Accepts no entries. */
+        /**
+         * The log is empty, and the members have not yet confirmed that this node is new. The node accepts no entries.
+         */
         WAITING,
         /** The log is empty, and the group exists without this node. Accepts the entries of a leader that adds it. */
         ABSENT,
-        /** The Raft directory is older than it was, or may be. Accepts entries, and votes again when it has caught up. */
+        /**
+         * The Raft directory was or may have been rolled back. The node accepts entries, and votes again when it has
+         * caught up.
+         */
         RECOVERING,
-        /** The node cannot tell which votes and entries it has promised. It needs an empty Raft directory and a new id. */
+        /**
+         * The node no longer knows which votes it has granted and which entries it has acknowledged. It needs an empty
+         * Raft directory and a new id.
+         */
         LOST
     }
 
@@ -36,12 +44,12 @@ public record Standing(Kind kind, @Nullable Problem problem) {
         return kind == other;
     }
 
-    /** The problem's sentence, or an empty string. */
+    /** Returns the problem's message, or an empty string if there is no problem. */
     String reason() {
         return problem == null ? "" : problem.sentence();
     }
 
-    /** The way out for a node that is {@code LOST}. */
+    /** Returns the instructions that tell an operator how to replace a {@code LOST} node. */
     static String newId(NodeId self) {
         return "remove " + self
                 + " from the group (changeMembers().remove), and let this node join under a new id (setJoining)";

@@ -18,19 +18,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Transfers the leadership to a voter that is better connected than this leader, if this leader cannot do its work, and before it stops.
+ * Transfers the leadership in three cases: another voter is better connected, this leader cannot do its work, or this
+ * leader is stopping.
  *
- * <p>A <em>link</em> is a pair of voters that reach each other on both ports. The successor must have more links than the leader, and
- * enough for a quorum. The leader's links count until they are known to be blocked, and the successor's only while they are known to work.
- * So the leadership stays if a third voter fails. Each voter counts its own links, whoever leads, so the leadership cannot go round in
- * circles while the network stays as it is. The leader steps down without a successor only as a last resort, because the same node may win
- * the election.
+ * <p>A <em>link</em> is a pair of voters that reach each other on both ports. The successor must have more links than
+ * the leader, and enough for a quorum. The leader's links count until they are known to be blocked, and the successor's
+ * only while they are known to work. So the leadership stays if a third voter fails. Each voter counts its own links,
+ * regardless of which node leads, so the leadership cannot move in a cycle while the network is unchanged. The leader
+ * steps down without a successor only as a last resort, because the same node may win the election.
  *
  * <p>One thread at a time calls {@link #check}. Any thread may call {@link #resign}.
  */
 public final class Succession {
     private static final Logger LOG = LoggerFactory.getLogger(Succession.class);
-    /** A transfer holds writes back until it ends, so the pause after one that fails doubles between these numbers of rounds. */
+    /**
+     * Bounds of the exponential backoff after a failed leadership transfer, in probe rounds. The backoff is needed
+     * because each attempt blocks writes.
+     */
     private static final int MIN_PAUSE_ROUNDS = 4;
 
     private static final int MAX_PAUSE_ROUNDS = 64;
@@ -54,13 +58,19 @@ public final class Succession {
         @Nullable
         String handicap();
 
-        /** Ratis transfers the leadership only to such a voter. */
+        /**
+         * Returns true if no voter has a higher priority than {@code voter}. Ratis transfers the leadership only to
+         * such a voter.
+         */
         boolean hasHighestPriority(NodeId voter);
 
         /** The highest log index that {@code voter} knows to be committed, or -1. */
         long commitIndex(NodeId voter);
 
-        /** Steps down if {@code successor} is null. Completes within a few seconds. A leader that accepts no connections sees a failure even after a transfer. */
+        /**
+         * Transfers the leadership, or steps down if {@code successor} is null. Completes within a few seconds. If this
+         * node accepts no inbound connections, the future fails even though the transfer has succeeded.
+         */
         CompletableFuture<?> transferTo(@Nullable NodeId successor);
     }
 
@@ -70,7 +80,7 @@ public final class Succession {
         this.log = log;
     }
 
-    /** Call this after each round of probes. Never blocks. */
+    /** Starts a leadership transfer if one is needed. Call this after each round of probes. Never blocks. */
     public void check() {
         if (!raft.isLeader()) {
             betterRounds = 0;
@@ -85,8 +95,8 @@ public final class Succession {
         String handicap = raft.handicap();
         if (handicap != null && roundsToWait == 0) {
             roundsToWait = 2 * MIN_PAUSE_ROUNDS;
-            // A transfer saves the election timeout, but needs a voter of the highest priority and a committed
-            // configuration.
+            // Try a transfer first, because it avoids an election timeout. It needs a voter of the highest priority and
+            // a committed configuration, so step down if it fails.
             var unused = handOver(handicap, false).thenAccept(isDone -> {
                 if (!isDone && raft.isLeader() && !reachability.others().isEmpty()) {
                     log.info(LOG, "steps down, because {}", handicap);
@@ -117,7 +127,7 @@ public final class Succession {
     }
 
     private CompletableFuture<Boolean> handOver(String reason, boolean isStopping) {
-        // The reports of the last round may be from voters that have stopped since.
+        // Request fresh reports, because a voter may have stopped since the last round of probes.
         Set<NodeId> others = reachability.others();
         int quorum = (others.size() + 1) / 2 + 1;
         Map<NodeId, Optional<ReachReport>> running = new ConcurrentHashMap<>();
@@ -132,12 +142,15 @@ public final class Succession {
                 .toArray(CompletableFuture<?>[]::new);
         var unused = CompletableFuture.allOf(replies).whenComplete((all, failure) -> hasQuorum.complete(false));
         return Timeouts.completeAfter(REPORT_TIMEOUT, hasQuorum, false)
-                .thenCompose(isUseful -> best(isUseful || !isStopping ? running : Map.of())
+                .thenCompose(quorumRemains -> best(quorumRemains || !isStopping ? running : Map.of())
                         .map(successor -> transfer(successor, reason, isStopping))
                         .orElseGet(() -> CompletableFuture.completedFuture(false)));
     }
 
-    /** A voter of an older build has no report, and comes last. */
+    /**
+     * Returns the eligible voter with the most links, using the commit index to break ties. A voter of an older build
+     * has no report, and ranks last.
+     */
     private Optional<NodeId> best(Map<NodeId, Optional<ReachReport>> voters) {
         return voters.entrySet().stream()
                 .filter(voter -> voter.getValue().map(ReachReport::mayLead).orElse(true))

@@ -15,7 +15,10 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** The first start of n1, whose list is n1, n2 and n3. Tries all answers of the others, in all orders. */
+/**
+ * Tests the bootstrap of n1, whose initial members are n1, n2 and n3, with every combination and order of responses
+ * from n2 and n3.
+ */
 final class BootstrapTest {
     private static final NodeId SELF = NodeId.of("n1");
     private static final List<NodeId> OTHERS = List.of(NodeId.of("n2"), NodeId.of("n3"));
@@ -27,28 +30,28 @@ final class BootstrapTest {
         return new Bootstrap(SELF, ALL, joins, false, null);
     }
 
-    private static Kind after(Bootstrap bootstrap, Said said) {
-        bootstrap.add(OTHERS.get(0), said.by(OTHERS.get(0)));
+    private static Kind after(Bootstrap bootstrap, Response response) {
+        bootstrap.add(OTHERS.get(0), response.by(OTHERS.get(0)));
         return bootstrap.decide(true).kind();
     }
 
-    /** The answer of a member. */
-    private enum Said {
+    /** The kinds of response that a member can give about its log. */
+    private enum Response {
         NOTHING(false, "", false, false),
         EMPTY(false, "n1 n2 n3", false, false),
         EMPTY_WITH_ANOTHER_LIST(false, "n2 n3", false, false),
-        BEGUN_WITH_NEW_MEMBER(true, "n1 n2 n3", true, false),
-        BEGUN_AND_MEMBER_HAS_WRITTEN(true, "n1 n2 n3", true, true),
-        BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER(true, "n1 n2 n3", false, true),
-        BEGUN_AND_CUT_OFF(true, "n1 n2 n3", false, false),
-        BEGUN_WITHOUT_NODE(true, "n2 n3", true, false);
+        BOOTSTRAPPED_WITH_NEW_MEMBER(true, "n1 n2 n3", true, false),
+        BOOTSTRAPPED_AND_MEMBER_HAS_WRITTEN(true, "n1 n2 n3", true, true),
+        BOOTSTRAPPED_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER(true, "n1 n2 n3", false, true),
+        BOOTSTRAPPED_AND_CUT_OFF(true, "n1 n2 n3", false, false),
+        BOOTSTRAPPED_WITHOUT_NODE(true, "n2 n3", true, false);
 
         private final boolean hasEntries;
         private final String members;
         private final boolean hasLeader;
         private final boolean hasRequester;
 
-        Said(boolean hasEntries, String members, boolean hasLeader, boolean hasRequester) {
+        Response(boolean hasEntries, String members, boolean hasLeader, boolean hasRequester) {
             this.hasEntries = hasEntries;
             this.members = members;
             this.hasLeader = hasLeader;
@@ -70,41 +73,41 @@ final class BootstrapTest {
         }
     }
 
-    /** The answers of n2 and n3, one after another. */
-    private record Course(Said first, Said second, boolean joins, boolean isLate) {
+    /** One combination of the responses of n2 and n3, n1's join setting, and whether the timeout has passed. */
+    private record Scenario(Response first, Response second, boolean joins, boolean isTimedOut) {
         Kind decide(boolean isReversed) {
-            Bootstrap answers = bootstrap(joins);
+            Bootstrap bootstrap = bootstrap(joins);
             List<Integer> order = isReversed ? List.of(1, 0) : List.of(0, 1);
             for (int member : order) {
-                Said said = member == 0 ? first : second;
-                if (said != Said.NOTHING) {
-                    answers.add(OTHERS.get(member), said.by(OTHERS.get(member)));
+                Response response = member == 0 ? first : second;
+                if (response != Response.NOTHING) {
+                    bootstrap.add(OTHERS.get(member), response.by(OTHERS.get(member)));
                 }
             }
-            return answers.decide(isLate).kind();
+            return bootstrap.decide(isTimedOut).kind();
         }
 
-        boolean has(Said... any) {
-            return Stream.of(any).anyMatch(said -> said == first || said == second);
+        boolean has(Response... any) {
+            return Stream.of(any).anyMatch(response -> response == first || response == second);
         }
     }
 
-    private static List<Course> all() {
-        List<Course> courses = new ArrayList<>();
-        for (Said first : Said.values()) {
-            for (Said second : Said.values()) {
+    private static List<Scenario> all() {
+        List<Scenario> scenarios = new ArrayList<>();
+        for (Response first : Response.values()) {
+            for (Response second : Response.values()) {
                 for (boolean joins : new boolean[] {false, true}) {
-                    courses.add(new Course(first, second, joins, false));
-                    courses.add(new Course(first, second, joins, true));
+                    scenarios.add(new Scenario(first, second, joins, false));
+                    scenarios.add(new Scenario(first, second, joins, true));
                 }
             }
         }
-        return courses;
+        return scenarios;
     }
 
     /** A voter that lost its log must not get its vote back by a change of its role. */
     @Test
-    void aListenerKeepsItsIdAfterTheLossOfItsLogUnlessTheGroupHasItAsAVoter() {
+    void aListenerThatLostItsLogKeepsItsIdUnlessTheGroupListsItAsAVoter() {
         assertThat(listenerAfter(true, Set.of(SELF)).kind()).isEqualTo(Kind.VOTING);
         assertThat(listenerAfter(true, Set.of()).kind()).isEqualTo(Kind.LOST);
         assertThat(listenerAfter(false, Set.of()).reason()).contains("began with n1 as a voter", "Remove n1");
@@ -136,112 +139,122 @@ final class BootstrapTest {
     }
 
     @Test
-    void theOrderOfTheAnswersDoesNotMatter() {
-        assertThat(all()).allSatisfy(course -> assertThat(course.decide(false)).isEqualTo(course.decide(true)));
+    void theDecisionDoesNotDependOnTheOrderOfTheResponses() {
+        assertThat(all())
+                .allSatisfy(scenario -> assertThat(scenario.decide(false)).isEqualTo(scenario.decide(true)));
     }
 
-    /** The members vote only for a node on their lists, so n1 can only begin a group with those that answered nothing else. */
+    /**
+     * Unless an existing group confirms that n1 is new, n1 must not vote if any response has a member list without n1.
+     */
     @Test
-    void nobodyBeginsASecondGroup() {
-        for (Course course : all()) {
-            boolean isKnown = course.has(Said.BEGUN_WITH_NEW_MEMBER);
-            if (course.decide(false) == Kind.VOTING && !isKnown) {
-                assertThat(course.has(Said.BEGUN_WITHOUT_NODE, Said.EMPTY_WITH_ANOTHER_LIST))
-                        .as("%s", course)
+    void aNodeDoesNotBootstrapASecondGroupIfAPeersMemberListOmitsIt() {
+        for (Scenario scenario : all()) {
+            boolean isKnown = scenario.has(Response.BOOTSTRAPPED_WITH_NEW_MEMBER);
+            if (scenario.decide(false) == Kind.VOTING && !isKnown) {
+                assertThat(scenario.has(Response.BOOTSTRAPPED_WITHOUT_NODE, Response.EMPTY_WITH_ANOTHER_LIST))
+                        .as("%s", scenario)
                         .isFalse();
-                if (course.joins()) {
-                    assertThat(List.of(course.first(), course.second()))
-                            .as("%s", course)
-                            .containsOnly(Said.EMPTY);
+                if (scenario.joins()) {
+                    assertThat(List.of(scenario.first(), scenario.second()))
+                            .as("%s", scenario)
+                            .containsOnly(Response.EMPTY);
                 }
             }
         }
     }
 
     @Test
-    void aNodeThatLostItsLogNeverVotesWhileAnotherMemberMayHaveEntriesThatNobodyElseHas() {
-        for (Course course : all()) {
-            if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN)) {
-                assertThat(course.decide(false)).as("%s", course).isEqualTo(Kind.LOST);
-            } else if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
-                    && course.has(Said.NOTHING, Said.BEGUN_WITHOUT_NODE)) {
-                assertThat(course.decide(false)).as("%s", course).isIn(Kind.WAITING, Kind.ABSENT);
+    void aNodeWithAnEmptyLogDoesNotVoteIfTheResponsesShowThatItMayHaveLostEntries() {
+        for (Scenario scenario : all()) {
+            if (scenario.has(Response.BOOTSTRAPPED_AND_MEMBER_HAS_WRITTEN)) {
+                assertThat(scenario.decide(false)).as("%s", scenario).isEqualTo(Kind.LOST);
+            } else if (scenario.has(
+                            Response.BOOTSTRAPPED_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER,
+                            Response.BOOTSTRAPPED_AND_CUT_OFF)
+                    && scenario.has(Response.NOTHING, Response.BOOTSTRAPPED_WITHOUT_NODE)) {
+                assertThat(scenario.decide(false)).as("%s", scenario).isIn(Kind.WAITING, Kind.ABSENT);
             }
         }
     }
 
-    /** Ratis counts no vote of an empty log for a candidate with committed entries. So two empty nodes would elect one of themselves. */
+    /**
+     * Ratis ignores the vote of an empty node for a candidate with committed entries, so two empty nodes would elect
+     * one of themselves and lose the data.
+     */
     @Test
-    void nodesWithEmptyLogsNeverBeginBesideAMemberThatHasTheGroupAndNoLeader() {
-        for (Course course : all()) {
-            if (course.has(Said.BEGUN_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER, Said.BEGUN_AND_CUT_OFF)
-                    && !course.has(Said.BEGUN_WITH_NEW_MEMBER)) {
-                assertThat(course.decide(false)).as("%s", course).isNotEqualTo(Kind.VOTING);
+    void aNodeWithAnEmptyLogDoesNotVoteWhileTheExistingGroupHasNoLeader() {
+        for (Scenario scenario : all()) {
+            if (scenario.has(
+                            Response.BOOTSTRAPPED_AND_MEMBER_HAS_WRITTEN_WITHOUT_LEADER,
+                            Response.BOOTSTRAPPED_AND_CUT_OFF)
+                    && !scenario.has(Response.BOOTSTRAPPED_WITH_NEW_MEMBER)) {
+                assertThat(scenario.decide(false)).as("%s", scenario).isNotEqualTo(Kind.VOTING);
             }
         }
     }
 
     @Test
-    void anOlderBuildWithoutALeaderIsAwaitedToo() {
-        Bootstrap answers = bootstrap(false);
+    void aNewNodeWaitsIfAMemberOfAnOlderBuildHasLogEntriesButNoLeader() {
+        Bootstrap bootstrap = bootstrap(false);
         Set<NodeId> members = Set.of(SELF, OTHERS.get(0), OTHERS.get(1));
-        answers.add(
+        bootstrap.add(
                 OTHERS.get(0),
                 MemberLog.newBuilder(OTHERS.get(0))
                         .hasEntries(true)
                         .members(members)
                         .build());
-        answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
+        bootstrap.add(OTHERS.get(1), Response.EMPTY.by(OTHERS.get(1)));
 
-        assertThat(answers.decide(true).kind()).isEqualTo(Kind.WAITING);
+        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.WAITING);
     }
 
-    /** Three new nodes, in any order of their starts, and however long the last one takes. */
+    /** Before the timeout, n1 waits for the last of the three new nodes, whether or not joining is enabled. */
     @Test
-    void newNodesBeginAsSoonAsAllHaveAnswered() {
+    void newNodesBootstrapAsSoonAsAllListedMembersHaveResponded() {
         for (boolean joins : new boolean[] {false, true}) {
-            assertThat(new Course(Said.EMPTY, Said.NOTHING, joins, false).decide(false))
+            assertThat(new Scenario(Response.EMPTY, Response.NOTHING, joins, false).decide(false))
                     .isEqualTo(Kind.WAITING);
-            assertThat(new Course(Said.EMPTY, Said.EMPTY, joins, false).decide(false))
+            assertThat(new Scenario(Response.EMPTY, Response.EMPTY, joins, false).decide(false))
                     .isEqualTo(Kind.VOTING);
         }
     }
 
-    /** Without a group that it could join, a majority of the listed members begins. */
+    /** If joining is disabled, a majority of the listed members bootstraps the group after the timeout. */
     @Test
-    void onlyANodeThatMayJoinWaitsForEverForASilentMember() {
-        assertThat(new Course(Said.EMPTY, Said.NOTHING, false, true).decide(false))
+    void afterTheTimeoutANodeStillWaitsForASilentMemberOnlyIfJoiningIsEnabled() {
+        assertThat(new Scenario(Response.EMPTY, Response.NOTHING, false, true).decide(false))
                 .isEqualTo(Kind.VOTING);
-        assertThat(new Course(Said.EMPTY, Said.NOTHING, true, true).decide(false))
+        assertThat(new Scenario(Response.EMPTY, Response.NOTHING, true, true).decide(false))
                 .isEqualTo(Kind.WAITING);
     }
 
-    /** A member of an older build that was restarted does not know at first that it has the group. */
+    /** Directly after a restart, a member of an older build wrongly reports an empty log. */
     @Test
-    void aMemberThatHadTheGroupStillHasItAfterItsRestart() {
-        Bootstrap answers = bootstrap(true);
-        answers.add(OTHERS.get(0), Said.BEGUN_WITHOUT_NODE.by(OTHERS.get(0)));
-        answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
-        answers.add(OTHERS.get(1), Said.EMPTY.by(OTHERS.get(1)));
+    void aLaterReportOfAnEmptyLogDoesNotReplaceAMembersReportOfAnExistingGroup() {
+        Bootstrap bootstrap = bootstrap(true);
+        bootstrap.add(OTHERS.get(0), Response.BOOTSTRAPPED_WITHOUT_NODE.by(OTHERS.get(0)));
+        bootstrap.add(OTHERS.get(0), Response.EMPTY.by(OTHERS.get(0)));
+        bootstrap.add(OTHERS.get(1), Response.EMPTY.by(OTHERS.get(1)));
 
-        assertThat(answers.decide(true).kind()).isEqualTo(Kind.ABSENT);
+        assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.ABSENT);
     }
 
-    /** For example, the member has refused the question. It may have the group. */
+    /** Such a response results, for example, from a rejected request. The member may still have the group's log. */
     @Test
-    void aMemberThatCannotTellIfItHasTheGroupHasNotAnswered() {
-        Bootstrap answers = bootstrap(false);
-        answers.add(OTHERS.get(0), Said.EMPTY.by(OTHERS.get(0)));
-        answers.add(OTHERS.get(1), MemberLog.newBuilder(OTHERS.get(1)).build());
+    void aResponseWithoutLogInformationCountsAsNoResponse() {
+        Bootstrap bootstrap = bootstrap(false);
+        bootstrap.add(OTHERS.get(0), Response.EMPTY.by(OTHERS.get(0)));
+        bootstrap.add(OTHERS.get(1), MemberLog.newBuilder(OTHERS.get(1)).build());
 
-        assertThat(answers.decide(false).kind()).isEqualTo(Kind.WAITING);
+        assertThat(bootstrap.decide(false).kind()).isEqualTo(Kind.WAITING);
     }
 
     @Test
-    void aMemberThatCannotTellIfTheNodeHasLostItsLogIsNotTrustedByANodeThatCanJoin() {
+    void ifAMemberIsTooOldToReportItsHistoryANewNodeVotesOnlyWithJoiningDisabled() {
         for (boolean joins : new boolean[] {false, true}) {
-            Bootstrap answers = bootstrap(joins);
-            answers.add(
+            Bootstrap bootstrap = bootstrap(joins);
+            bootstrap.add(
                     OTHERS.get(0),
                     MemberLog.newBuilder(OTHERS.get(0))
                             .hasEntries(true)
@@ -249,29 +262,29 @@ final class BootstrapTest {
                             .hasLeader(true)
                             .build());
 
-            assertThat(answers.decide(true).kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
+            assertThat(bootstrap.decide(true).kind()).isEqualTo(joins ? Kind.WAITING : Kind.VOTING);
         }
     }
 
     @Test
-    void aNodeThatHasTimedOutWaitsAgainWhenAMemberWithTheGroupAppears() {
+    void aNodeStopsBootstrappingWhenALateResponseReportsAnExistingGroup() {
         Bootstrap bootstrap = bootstrap(false);
         assertThat(bootstrap.decide(true).kind()).isEqualTo(Kind.VOTING);
 
-        assertThat(after(bootstrap, Said.BEGUN_AND_CUT_OFF)).isEqualTo(Kind.WAITING);
+        assertThat(after(bootstrap, Response.BOOTSTRAPPED_AND_CUT_OFF)).isEqualTo(Kind.WAITING);
     }
 
     @Test
-    void aNodeThatHadALogNeedsEveryMembersResponseAndIsLostWithoutASession() {
+    void aWipedNodeWaitsPastTheTimeoutAndReportsALostLogIfItsOldGroupStillExists() {
         Bootstrap bootstrap = new Bootstrap(SELF, ALL, false, false, HISTORY);
 
-        assertThat(after(bootstrap, Said.EMPTY)).isEqualTo(Kind.WAITING);
-        assertThat(after(bootstrap, Said.BEGUN_WITH_NEW_MEMBER)).isEqualTo(Kind.LOST);
+        assertThat(after(bootstrap, Response.EMPTY)).isEqualTo(Kind.WAITING);
+        assertThat(after(bootstrap, Response.BOOTSTRAPPED_WITH_NEW_MEMBER)).isEqualTo(Kind.LOST);
     }
 
     /** The first leader has written its configuration, and needs this node to commit it. */
     @Test
-    void aLogWithoutASessionIsNoGroupYet() {
+    void aPeersLogWithoutAWriterSessionDoesNotPreventTheBootstrap() {
         Bootstrap bootstrap = bootstrap(false);
         bootstrap.add(
                 OTHERS.get(0),
@@ -286,20 +299,20 @@ final class BootstrapTest {
     }
 
     @Test
-    void aNodeWithoutAListIsAddedOnlyByAGroupThatLacksIt() {
-        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Said.BEGUN_WITHOUT_NODE))
+    void aJoiningNodeWithAnEmptyLogReportsALostLogIfTheGroupAlreadyListsIt() {
+        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Response.BOOTSTRAPPED_WITHOUT_NODE))
                 .isEqualTo(Kind.ABSENT);
-        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Said.BEGUN_WITH_NEW_MEMBER))
+        assertThat(after(new Bootstrap(SELF, List.of(), true, false, null), Response.BOOTSTRAPPED_WITH_NEW_MEMBER))
                 .isEqualTo(Kind.LOST);
     }
 
     @Test
-    void everySentenceNamesTheWayOut() {
+    void theMessageOfANonVotingNodeNamesTheRemedyOrTheAwaitedMembers() {
         Set<Kind> seen = new HashSet<>();
-        for (Said said : Said.values()) {
-            Bootstrap answers = bootstrap(false);
-            answers.add(OTHERS.get(0), said.by(OTHERS.get(0)));
-            Standing decision = answers.decide(false);
+        for (Response response : Response.values()) {
+            Bootstrap bootstrap = bootstrap(false);
+            bootstrap.add(OTHERS.get(0), response.by(OTHERS.get(0)));
+            Standing decision = bootstrap.decide(false);
             switch (decision.kind()) {
                 case ABSENT -> assertThat(decision.reason()).contains("setJoining", "add it on n2");
                 case LOST -> assertThat(decision.reason()).contains("setJoining", "remove n1", "n2");

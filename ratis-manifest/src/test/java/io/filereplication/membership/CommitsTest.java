@@ -12,17 +12,22 @@ import java.util.UUID;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.junit.jupiter.api.Test;
 
-/** Summaries of random logs, which are taken at random moments, and their stored form. */
+/**
+ * Tests conflict detection between the commit summaries of random logs, and the serialization of a {@link LogPosition}.
+ */
 final class CommitsTest {
     private final Random random = new Random(1);
 
-    /** Appends the terms of 30 entries, beginning with {@code term}. */
-    private List<Long> grown(List<Long> log, long term) {
+    /**
+     * Returns {@code log} with 30 more entries, starting in {@code term}. A log is modelled as the list of its entries'
+     * terms.
+     */
+    private List<Long> withMoreEntries(List<Long> log, long term) {
         List<Long> terms = new ArrayList<>(log);
-        long now = term;
+        long currentTerm = term;
         for (int i = 0; i < 30; i++) {
-            terms.add(now);
-            now += random.nextInt(6) == 0 ? 2 : 0;
+            terms.add(currentTerm);
+            currentTerm += random.nextInt(6) == 0 ? 2 : 0;
         }
         return terms;
     }
@@ -43,9 +48,9 @@ final class CommitsTest {
     }
 
     @Test
-    void aLogNeverConflictsWithItsBeginning() {
+    void aLogNeverConflictsWithAPrefixOfItself() {
         for (int round = 0; round < 500; round++) {
-            List<Long> log = grown(List.of(), 1);
+            List<Long> log = withMoreEntries(List.of(), 1);
             assertThat(Commits.conflict(
                             summary(log, true), summary(log.subList(0, 1 + random.nextInt(log.size())), true)))
                     .isFalse();
@@ -53,13 +58,13 @@ final class CommitsTest {
     }
 
     @Test
-    void logsConflictIfEachHasCommittedItsOwnEntriesAfterACommonBeginning() {
+    void logsConflictIfTheyCommittedDifferentEntriesAfterACommonPrefix() {
         for (int round = 0; round < 500; round++) {
-            List<Long> common = grown(List.of(), 1);
+            List<Long> common = withMoreEntries(List.of(), 1);
             long term = common.get(common.size() - 1);
-            List<Long> one = grown(common, term).subList(0, common.size() + 1 + random.nextInt(30));
+            List<Long> one = withMoreEntries(common, term).subList(0, common.size() + 1 + random.nextInt(30));
 
-            assertThat(Commits.conflict(summary(one, false), summary(grown(common, term + 1), false)))
+            assertThat(Commits.conflict(summary(one, false), summary(withMoreEntries(common, term + 1), false)))
                     .isTrue();
         }
     }
@@ -74,7 +79,7 @@ final class CommitsTest {
     }
 
     @Test
-    void aPositionIsReadAsItWasWrittenAndNotAtAllAfterAnyDamage() {
+    void aLogPositionSurvivesSerializationAndIsRejectedIfCorruptOrTruncated() {
         LogPosition position = new LogPosition(
                 NodeId.of("n1"),
                 new UUID(1, 2),

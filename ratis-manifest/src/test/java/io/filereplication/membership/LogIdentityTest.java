@@ -25,7 +25,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
-/** Whose votes and log entries a node takes. The test answers for the sender. */
+/** Tests from which senders a node accepts Raft RPCs. Each test supplies the sender's description of its log. */
 final class LogIdentityTest {
     private static final UUID OURS = new UUID(1, 1);
     private static final UUID THEIRS = new UUID(2, 2);
@@ -36,17 +36,17 @@ final class LogIdentityTest {
     private final LogIdentity.Sender connection = new LogIdentity.Sender();
     private List<RaftPeer> members = List.of(peer("n1"), peer("n2"));
     private List<Commit> commits = List.of();
-    private @Nullable UUID own = OURS;
-    private @Nullable Supplier<Collection<RaftPeer>> asked;
-    private final LogIdentity histories = histories(false);
+    private @Nullable UUID ownHistory = OURS;
+    private @Nullable Supplier<Collection<RaftPeer>> queriedPeers;
+    private final LogIdentity logIdentity = newLogIdentity(false);
 
-    private LogIdentity histories(boolean isOfApplication) {
+    private LogIdentity newLogIdentity(boolean isOfApplication) {
         return new LogIdentity(
                 NodeId.of("n1"),
                 new LogIdentity.OwnLog() {
                     @Override
                     public @Nullable UUID history() {
-                        return own;
+                        return ownHistory;
                     }
 
                     @Override
@@ -59,14 +59,14 @@ final class LogIdentityTest {
                 },
                 () -> members,
                 peers -> {
-                    asked = peers;
-                    return new Questions();
+                    queriedPeers = peers;
+                    return new RecordingTransport();
                 },
                 time,
                 isOfApplication);
     }
 
-    private final class Questions implements MemberTransport {
+    private final class RecordingTransport implements MemberTransport {
         @Override
         public Set<NodeId> others() {
             return Set.of(OTHER);
@@ -83,17 +83,17 @@ final class LogIdentityTest {
         return RaftPeer.newBuilder().setId(id).setAddress(id + ":1").build();
     }
 
-    private CompletableFuture<Optional<String>> message() {
-        return rejection(histories, connection, OTHER, null);
+    private CompletableFuture<Optional<String>> receiveRpc() {
+        return rejection(logIdentity, connection, OTHER, null);
     }
 
     private static CompletableFuture<Optional<String>> rejection(
-            LogIdentity of, LogIdentity.Sender sender, NodeId from, @Nullable RaftPeer address) {
-        return of.identify(sender, from, address).thenApply(LogIdentity.Identity::rejection);
+            LogIdentity identity, LogIdentity.Sender sender, NodeId from, @Nullable RaftPeer address) {
+        return identity.identify(sender, from, address).thenApply(LogIdentity.Identity::rejection);
     }
 
-    private void answer(NodeStatusProto.Builder answer) {
-        requests.remove().complete(answer.setId("n2").build().toByteString());
+    private void respond(NodeStatusProto.Builder response) {
+        requests.remove().complete(response.setId("n2").build().toByteString());
     }
 
     private static NodeStatusProto.Builder history(UUID history) {
@@ -101,43 +101,43 @@ final class LogIdentityTest {
     }
 
     @Test
-    void aMessageWaitsUntilTheSenderHasNamedTheSameHistoryAndLaterOnesPassAtOnce() {
-        CompletableFuture<Optional<String>> first = message();
+    void onlyTheFirstRpcWaitsForItsSenderToReportAMatchingHistory() {
+        CompletableFuture<Optional<String>> first = receiveRpc();
         assertThat(first).isNotDone();
 
-        answer(history(OURS));
+        respond(history(OURS));
 
         assertThat(first).isCompletedWithValue(Optional.empty());
-        assertThat(message()).isCompletedWithValue(Optional.empty());
+        assertThat(receiveRpc()).isCompletedWithValue(Optional.empty());
         assertThat(requests).isEmpty();
-        assertThat(histories.problems()).isEmpty();
+        assertThat(logIdentity.problems()).isEmpty();
     }
 
     @Test
-    void aMessageFromAnotherHistoryIsRefusedAndTheOperatorHearsOfIt() {
-        CompletableFuture<Optional<String>> first = message();
-        answer(history(THEIRS));
+    void anRpcFromADifferentHistoryIsRejectedAndReportedAsSplitBrain() {
+        CompletableFuture<Optional<String>> first = receiveRpc();
+        respond(history(THEIRS));
 
         assertThat(first.join()).isPresent();
-        assertThat(histories.problems())
+        assertThat(logIdentity.problems())
                 .singleElement()
                 .asString()
                 .contains("n2")
                 .endsWith("[split_brain]");
-        assertThat(histories.isOther(OTHER)).isTrue();
+        assertThat(logIdentity.isOther(OTHER)).isTrue();
     }
 
     @Test
-    void afterThePluginHasClosedTheLastAnswerCounts() {
-        var unused = message();
-        answer(history(THEIRS));
-        unused = message();
+    void afterPollingStopsRpcsAreAcceptedOrRejectedByTheSendersLastResponse() {
+        var unused = receiveRpc();
+        respond(history(THEIRS));
+        unused = receiveRpc();
         requests.remove().completeExceptionally(new IOException("closed"));
 
-        histories.stopPolling();
+        logIdentity.stopPolling();
 
-        assertThat(message().join()).isPresent();
-        assertThat(rejection(histories, new LogIdentity.Sender(), NodeId.of("n3"), peer("n3")))
+        assertThat(receiveRpc().join()).isPresent();
+        assertThat(rejection(logIdentity, new LogIdentity.Sender(), NodeId.of("n3"), peer("n3")))
                 .isCompletedWithValue(Optional.empty());
         assertThat(requests).isEmpty();
     }
@@ -145,101 +145,111 @@ final class LogIdentityTest {
     @Test
     void aSenderIsRejectedOnItsOldConnectionOnceAPollShowsThatItsLogHasDiverged() {
         commits = List.of(new Commit(2, 12, 0));
-        var unused = message();
-        answer(history(OURS));
+        var unused = receiveRpc();
+        respond(history(OURS));
 
-        histories.pollAll();
-        answer(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
-        CompletableFuture<Optional<String>> later = message();
-        answer(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
+        logIdentity.pollAll();
+        respond(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
+        CompletableFuture<Optional<String>> later = receiveRpc();
+        respond(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
 
         assertThat(later.join()).get().asString().contains("diverged");
-        assertThat(histories.problems()).singleElement().asString().contains("n2 have diverged");
-        assertThat(histories.isOther(OTHER)).isTrue();
+        assertThat(logIdentity.problems()).singleElement().asString().contains("n2 have diverged");
+        assertThat(logIdentity.isOther(OTHER)).isTrue();
     }
 
-    /** The member was emptied and has joined again, without a new process. */
+    /** The sender's Raft directory was emptied, and the sender has rejoined without a restart. */
     @Test
-    void aRefusedSenderIsAskedAgainWithItsNextMessage() {
-        var unused = message();
-        answer(history(THEIRS));
+    void aRejectedSenderIsQueriedAgainOnItsNextRpc() {
+        var unused = receiveRpc();
+        respond(history(THEIRS));
 
-        CompletableFuture<Optional<String>> later = message();
-        answer(history(OURS));
+        CompletableFuture<Optional<String>> later = receiveRpc();
+        respond(history(OURS));
 
         assertThat(later).isCompletedWithValue(Optional.empty());
-        assertThat(histories.problems()).isEmpty();
+        assertThat(logIdentity.problems()).isEmpty();
     }
 
     @Test
-    void aLogWithoutAHistoryFitsEveryOther() {
-        own = null;
+    void aNodeWithoutAHistoryIdAcceptsRpcsFromAnyHistory() {
+        ownHistory = null;
 
-        CompletableFuture<Optional<String>> message = message();
-        answer(history(THEIRS));
+        CompletableFuture<Optional<String>> message = receiveRpc();
+        respond(history(THEIRS));
 
         assertThat(message).isCompletedWithValue(Optional.empty());
     }
 
-    /** Two nodes have begun the group anew a moment ago, and nothing is committed there. Their first entries look like ours. */
+    /**
+     * Two nodes have just bootstrapped the group a second time, and have committed nothing yet. Raft cannot tell their
+     * first entries from this node's.
+     */
     @Test
-    void aLeaderWithoutAHistoryIsRefused() {
-        CompletableFuture<Optional<String>> message = message();
-        answer(NodeStatusProto.newBuilder().setHistory(""));
+    void aNodeWithAHistoryIdRejectsALeaderWithoutOne() {
+        CompletableFuture<Optional<String>> message = receiveRpc();
+        respond(NodeStatusProto.newBuilder().setHistory(""));
 
         assertThat(message.join()).isPresent();
-        assertThat(histories.problems()).isEmpty();
+        assertThat(logIdentity.problems()).isEmpty();
     }
 
-    /** After a restart, a leader does not know which entries of its log were committed. Without our confirmation it never learns it. */
+    /**
+     * After a restart, a leader does not know which entries of its log were committed. It can find out only if this
+     * node acknowledges them.
+     */
     @Test
-    void aLeaderWhoseLastEntriesBeginOurHistoryIsWelcome() {
-        CompletableFuture<Optional<String>> message = message();
-        answer(NodeStatusProto.newBuilder().setHistory("").setNextHistory(OURS.toString()));
+    void aLeaderIsAcceptedIfItsUncommittedEntriesCarryThisNodesHistoryId() {
+        CompletableFuture<Optional<String>> message = receiveRpc();
+        respond(NodeStatusProto.newBuilder().setHistory("").setNextHistory(OURS.toString()));
 
         assertThat(message).isCompletedWithValue(Optional.empty());
     }
 
     @Test
-    void aMemberThatCannotNameItsHistoryIsWelcome() {
-        CompletableFuture<Optional<String>> ofOlderBuild = message();
-        answer(NodeStatusProto.newBuilder().setCommittedIndex(9));
+    void aMemberThatDoesNotSupportTheHistoryQueryIsAccepted() {
+        CompletableFuture<Optional<String>> ofOlderBuild = receiveRpc();
+        respond(NodeStatusProto.newBuilder().setCommittedIndex(9));
         assertThat(ofOlderBuild).isCompletedWithValue(Optional.empty());
 
-        CompletableFuture<Optional<String>> ofApplication = rejection(histories, new LogIdentity.Sender(), OTHER, null);
+        CompletableFuture<Optional<String>> ofApplication =
+                rejection(logIdentity, new LogIdentity.Sender(), OTHER, null);
         requests.remove().completeExceptionally(new StateMachineException("this application answers no queries"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }
 
-    /** Ratis's BaseStateMachine gives every query an empty answer. Others answer with their own state. */
+    /**
+     * Ratis's BaseStateMachine replies to every query with an empty message. Other state machines reply with their own
+     * data.
+     */
     @Test
-    void aMemberWhoseApplicationAnswersSomethingElseIsWelcome() {
-        for (ByteString answer : List.of(ByteString.EMPTY, ByteString.copyFromUtf8("1200"))) {
-            CompletableFuture<Optional<String>> message = rejection(histories, new LogIdentity.Sender(), OTHER, null);
-            requests.remove().complete(answer);
+    void aMemberIsAcceptedIfItsReplyToTheHistoryQueryCannotBeDecoded() {
+        for (ByteString response : List.of(ByteString.EMPTY, ByteString.copyFromUtf8("1200"))) {
+            CompletableFuture<Optional<String>> message = rejection(logIdentity, new LogIdentity.Sender(), OTHER, null);
+            requests.remove().complete(response);
 
             assertThat(message).isCompletedWithValue(Optional.empty());
         }
     }
 
     @Test
-    void onlyAMemberWithAnApplicationsOwnStateMachineNeedNotAnswer() {
-        CompletableFuture<Optional<String>> ofManifest = message();
+    void aFailedHistoryQueryRejectsTheRpcUnlessTheApplicationOwnsTheStateMachine() {
+        CompletableFuture<Optional<String>> ofManifest = receiveRpc();
         requests.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
         assertThat(ofManifest.join()).isPresent();
 
         CompletableFuture<Optional<String>> ofApplication =
-                rejection(histories(true), new LogIdentity.Sender(), OTHER, null);
+                rejection(newLogIdentity(true), new LogIdentity.Sender(), OTHER, null);
         requests.remove().completeExceptionally(new IOException("UnsupportedOperationException"));
         assertThat(ofApplication).isCompletedWithValue(Optional.empty());
     }
 
     @Test
-    void aLeaderThatIsNotKnownYetIsAskedAtTheAddressInItsMessage() {
+    void anUnknownLeaderIsQueriedAtTheAddressInItsRpc() {
         members = List.of(peer("n1"));
-        var unused = rejection(histories, connection, OTHER, peer("n2"));
+        var unused = rejection(logIdentity, connection, OTHER, peer("n2"));
 
         assertThat(requests).hasSize(1);
-        assertThat(asked.get()).containsExactly(peer("n2"));
+        assertThat(queriedPeers.get()).containsExactly(peer("n2"));
     }
 }

@@ -46,7 +46,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The invariants of {@link Participation} on node n1. The test plays Ratis and member n2. A periodic check runs only when the test says so. */
+/**
+ * Tests the invariants of {@link Participation} on node n1. The test simulates Ratis and member n2. A periodic check
+ * runs only when the test advances the clock.
+ */
 final class ParticipationTest {
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(7, 7));
     private static final UUID HISTORY = new UUID(1, 1);
@@ -57,13 +60,13 @@ final class ParticipationTest {
     private static final RaftPeer LISTENER =
             RaftPeer.newBuilder(N1).setStartupRole(RaftPeerRole.LISTENER).build();
 
-    /** Null in an application's own server. */
+    /** The bootstrap settings of n1. Null simulates an application's own server. */
     private @Nullable Enrollment enrollment = enrollment(N1, N1, N2);
     /** The response of n2; null while n2 is down. */
     private NodeStatusProto.@Nullable Builder response;
 
     private List<RaftPeer> voters = List.of(N1, N2);
-    /** The old side of a joint configuration. */
+    /** The voters of the old configuration during a membership change. */
     private List<RaftPeer> formerVoters = List.of();
 
     private boolean isOfApplication;
@@ -126,7 +129,7 @@ final class ParticipationTest {
         node.start();
     }
 
-    /** Lets the log end at this index. Entry 1 begins the history. */
+    /** Extends the fake log to this index. Entry 1 sets the history id. */
     private void append(long index, UUID history) {
         lastIndex = index;
         if (index >= 1) {
@@ -147,14 +150,16 @@ final class ParticipationTest {
         start(index);
     }
 
-    /** Starts with a log that ends at this index, after a process that had entry 10. */
-    private void startBehindTheRecord(long index) throws IOException {
+    /**
+     * Simulates a rollback: records a log position at entry 10, then restarts with a log that ends at {@code index}.
+     */
+    private void startRolledBackTo(long index) throws IOException {
         start(10);
-        check();
+        runPeriodicCheck();
         restart(index);
     }
 
-    private void check() {
+    private void runPeriodicCheck() {
         time.advance(Duration.ofSeconds(10));
     }
 
@@ -172,8 +177,11 @@ final class ParticipationTest {
         return member("n1", "n2").setHasRequester(true).setRequesterIndex(index + 1);
     }
 
-    /** Sends an RPC on a new connection. The decision must not need a worker. */
-    private boolean passes(Rpc.Type type) {
+    /**
+     * Sends an RPC on a new connection, and returns true if it is accepted. Asserts that the decision is made
+     * synchronously.
+     */
+    private boolean accepts(Rpc.Type type) {
         CompletableFuture<Optional<String>> rejection =
                 node.rejection(new LogIdentity.Sender(), new Rpc(type, OTHER, null));
         assertThat(rejection).isDone();
@@ -181,32 +189,35 @@ final class ParticipationTest {
     }
 
     private void assertVotes(boolean expected) {
-        assertThat(passes(Rpc.Type.VOTE)).as("grants votes").isEqualTo(expected);
-        assertThat(passes(Rpc.Type.START_ELECTION)).as("campaigns").isEqualTo(expected);
+        assertThat(accepts(Rpc.Type.VOTE)).as("grants votes").isEqualTo(expected);
+        assertThat(accepts(Rpc.Type.START_ELECTION)).as("campaigns").isEqualTo(expected);
         assertThat(node.describe(OTHER).abstains()).as("abstains").isEqualTo(!expected);
     }
 
     @Test
-    void aVoteNeedsACompleteLogOnBothSides() {
+    void aVoteRequestIsRejectedIfTheCandidateMayHaveLostLogEntries() {
         start(10);
         response = member("n1", "n2");
         assertVotes(true);
 
         response.setAbstains(true);
-        assertThat(passes(Rpc.Type.VOTE)).isFalse();
-        assertThat(passes(Rpc.Type.REPLICATION)).isTrue();
+        assertThat(accepts(Rpc.Type.VOTE)).isFalse();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isTrue();
     }
 
-    /** The old side gets the entry too, and the change of members cannot end without its majority. */
+    /**
+     * The voters of the old configuration also receive the entry, and the membership change needs a majority of them to
+     * keep running.
+     */
     @Test
-    void theFirstEntryInAnApplicationsGroupWaitsForBothSidesOfAJointConfiguration() {
+    void theFirstManifestEntryWaitsUntilOldAndNewVotersOfAJointConfigurationHaveAManifest() {
         enrollment = null;
         isOfApplication = true;
         isLeaderReady = true;
         voters = List.of(N1);
         formerVoters = List.of(N1, N2);
         start(0);
-        check();
+        runPeriodicCheck();
 
         assertThat(node.withoutManifest()).containsExactly(OTHER);
         assertThat(node.mayWrite()).isFalse();
@@ -216,27 +227,27 @@ final class ParticipationTest {
     }
 
     @Test
-    void aNodeTakesPartInNothingBeforeItsLogIsOpen() {
+    void aNodeRejectsRpcsAndNeitherServesNorWritesBeforeItsLogIsOpen() {
         start(10);
         isOpen = false;
         response = member("n1", "n2");
-        check();
+        runPeriodicCheck();
 
-        assertThat(passes(Rpc.Type.VOTE)).isFalse();
-        assertThat(passes(Rpc.Type.REPLICATION)).isFalse();
+        assertThat(accepts(Rpc.Type.VOTE)).isFalse();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isFalse();
         assertThat(node.mayServe()).isFalse();
         assertThat(node.mayWrite()).isFalse();
     }
 
     @Test
-    void aNodeBehindItsRecordAbstainsFromTheFirstRequestUntilItsSessionIsOpen() throws IOException {
-        startBehindTheRecord(5);
+    void aNodeWithARolledBackLogDoesNotVoteUntilItHasCaughtUp() throws IOException {
+        startRolledBackTo(5);
         assertThat(node.describe(OTHER).abstains()).isTrue();
 
         response = member("n1", "n2");
         append(20, HISTORY);
         assertVotes(false);
-        assertThat(passes(Rpc.Type.REPLICATION)).isTrue();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isTrue();
         assertThat(node.mayWrite()).isTrue();
 
         isCurrent = true;
@@ -244,42 +255,42 @@ final class ParticipationTest {
     }
 
     @Test
-    void aDamagedLogDoesNotReplaceTheRecord() throws IOException {
-        startBehindTheRecord(5);
-        check();
+    void aRolledBackLogIsStillDetectedAfterASecondRestart() throws IOException {
+        startRolledBackTo(5);
+        runPeriodicCheck();
         restart(5);
-        check();
+        runPeriodicCheck();
 
         assertThat(node.standing().kind()).isEqualTo(Kind.RECOVERING);
     }
 
     @Test
-    void aLossThatAMemberProvesIsFinalAndRejectsThatMembersOwnRpc() throws IOException {
+    void aNodeIsExcludedPermanentlyOnceAMemberProvesThatItLostLogEntries() throws IOException {
         start(5);
         response = memberThatSawEntry(10);
-        assertThat(passes(Rpc.Type.VOTE)).isFalse();
+        assertThat(accepts(Rpc.Type.VOTE)).isFalse();
 
         response = member("n1", "n2");
         isCurrent = true;
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).isEqualTo(Kind.LOST);
         assertThat(node.mayServe()).isFalse();
         assertThat(node.mayWrite()).isFalse();
 
         stop();
         assertVotes(false);
-        assertThat(passes(Rpc.Type.REPLICATION)).isFalse();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isFalse();
 
         response = null;
         start(5);
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).as("after a restart").isEqualTo(Kind.LOST);
     }
 
     @Test
-    void anEntryThatThisProcessHasReceivedProvesNoLoss() {
+    void aNodeStillVotesIfAMemberReportsAnEntryThatTheNodeReceivedAfterStarting() {
         start(5);
-        check();
+        runPeriodicCheck();
         append(10, HISTORY);
         response = memberThatSawEntry(10);
 
@@ -287,7 +298,7 @@ final class ParticipationTest {
     }
 
     @Test
-    void anEmptyLogWaitsForTheMembersUntilTheTimeout() {
+    void aNodeWithAnEmptyLogWaitsForSilentMembersUntilTheBootstrapTimeout() {
         start(-1);
         time.advance(Duration.ofSeconds(29));
         assertThat(node.standing().kind()).isEqualTo(Kind.WAITING);
@@ -298,18 +309,18 @@ final class ParticipationTest {
     }
 
     @Test
-    void aWaitingNodeAcceptsNoEntriesAndItsOwnFirstEntryDoesNotEndTheWait() {
+    void aNodeWaitingToBootstrapRejectsReplicationAndDoesNotVoteEvenAfterAppendingAnEntry() {
         start(-1);
         response = member("n1", "n2").clearLeader();
         assertVotes(false);
-        assertThat(passes(Rpc.Type.REPLICATION)).isFalse();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isFalse();
 
         append(0, HISTORY);
         assertVotes(false);
     }
 
     @Test
-    void aNewNodeOpensNoSessionBeforeItsFirstEntry() {
+    void aNewNodeMayNotWriteBeforeItHasItsFirstLogEntry() {
         start(-1);
         response = member("n1", "n2");
         assertVotes(true);
@@ -323,13 +334,13 @@ final class ParticipationTest {
     }
 
     @Test
-    void anEmptyLogOfAFormerWriterIsLostForGood() {
+    void aNodeWithAnEmptyLogIsExcludedPermanentlyIfItHasWrittenToTheGroupBefore() {
         start(-1);
         response = member("n1", "n2").setHasRequester(true);
-        assertThat(passes(Rpc.Type.REPLICATION)).isFalse();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isFalse();
 
         response = member("n1", "n2");
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).isEqualTo(Kind.LOST);
         assertThat(node.isBootstrapping())
                 .as("so the node does not resume joining")
@@ -340,90 +351,90 @@ final class ParticipationTest {
     void aNodeOutsideTheGroupAcceptsOnlyTheEntriesOfALeaderThatAddsIt() {
         start(-1);
         response = member("n2");
-        assertThat(passes(Rpc.Type.REPLICATION)).isTrue();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isTrue();
         assertThat(node.standing().kind()).isEqualTo(Kind.ABSENT);
         assertVotes(false);
 
-        // Without a list, the node stays absent while the sender cannot name a history.
+        // A node without initial members stays ABSENT if the sender reports no history.
         enrollment = enrollment(N1);
         start(-1);
         response = member("n1", "n2").clearHistory();
-        assertThat(passes(Rpc.Type.REPLICATION)).isFalse();
+        assertThat(accepts(Rpc.Type.REPLICATION)).isFalse();
         assertThat(node.standing().kind()).isEqualTo(Kind.ABSENT);
     }
 
     @Test
-    void aNewListenerAbstainsFromItsFirstEntryUntilItHasCaughtUpAlsoAfterARestart() throws IOException {
+    void aNewListenerDoesNotVoteUntilItHasCaughtUpEvenAfterARestart() throws IOException {
         enrollment = enrollment(LISTENER);
         start(-1);
         response = member("n2").addMembers(MemberProto.newBuilder().setId("n1").setListener(true));
-        check();
+        runPeriodicCheck();
         append(3, HISTORY);
         assertVotes(false);
 
         restart(3);
         assertVotes(false);
         isCurrent = true;
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).isEqualTo(Kind.VOTING);
     }
 
     @Test
-    void aListenerKeepsItsIdAfterALossUnlessTheGroupHasItAsAVoter() throws IOException {
+    void aListenerThatLostLogEntriesKeepsItsIdUnlessTheGroupListsItAsAVoter() throws IOException {
         enrollment = enrollment(LISTENER);
         start(5);
         response = memberThatSawEntry(10)
                 .setMembers(0, MemberProto.newBuilder().setId("n1").setListener(true));
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).isEqualTo(Kind.RECOVERING);
 
         response = memberThatSawEntry(10);
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).isEqualTo(Kind.LOST);
 
         enrollment = enrollment(N1, LISTENER, N2);
         Files.delete(root.resolve(FilePath.RESERVED_SEGMENT).resolve("log-position"));
         restart(5);
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).as("listed as a listener").isEqualTo(Kind.RECOVERING);
     }
 
     @Test
-    void aRemovedNodeKnowsItUntilItHasALeaderAgain() {
+    void aRemovedNodeReportsItsRemovalUntilItHasALeaderAgain() {
         start(10);
         response = member("n2");
-        check();
+        runPeriodicCheck();
         assertThat(node.removedBy()).contains(OTHER);
 
         hasLeader = true;
-        check();
+        runPeriodicCheck();
         assertThat(node.removedBy()).isEmpty();
     }
 
     @Test
-    void aCandidateOutsideTheConfigurationIsRejectedUnlessTheApplicationDecides() throws IOException {
+    void aVoteRequestFromANonMemberIsAcceptedOnlyInAnApplicationsGroupAndWithANonEmptyLog() throws IOException {
         voters = List.of(N1, RaftPeer.newBuilder().setId("n3").build());
         response = member("n2");
         start(10);
-        assertThat(passes(Rpc.Type.VOTE)).isFalse();
+        assertThat(accepts(Rpc.Type.VOTE)).isFalse();
 
         enrollment = null;
         restart(10);
-        assertThat(passes(Rpc.Type.VOTE))
+        assertThat(accepts(Rpc.Type.VOTE))
                 .as("a file group in an application's server")
                 .isFalse();
 
         isOfApplication = true;
         restart(10);
-        assertThat(passes(Rpc.Type.VOTE)).isTrue();
-        assertThat(passes(Rpc.Type.EMPTY_VOTE)).isFalse();
+        assertThat(accepts(Rpc.Type.VOTE)).isTrue();
+        assertThat(accepts(Rpc.Type.EMPTY_VOTE)).isFalse();
         assertThat(node.removedBy()).isEmpty();
     }
 
     @Test
-    void anApplicationsEmptyLogVotesOnlyForTheFirstLeaderOfANewGroup() throws IOException {
+    void anEmbeddedNodeWithAWipedLogVotesOnlyForTheFirstLeaderOfANewGroup() throws IOException {
         enrollment = null;
-        startBehindTheRecord(-1);
+        startRolledBackTo(-1);
         response = member("n1", "n2");
         assertVotes(true);
 
@@ -436,10 +447,10 @@ final class ParticipationTest {
     }
 
     @Test
-    void aNodeVotesAgainInTheLogOfAnotherHistory() throws IOException {
+    void aNodeWithAWipedLogVotesAgainOnceTheGroupIsBootstrappedWithANewHistory() throws IOException {
         enrollment = null;
-        startBehindTheRecord(-1);
-        check();
+        startRolledBackTo(-1);
+        runPeriodicCheck();
         append(3, new UUID(2, 2));
 
         assertThat(node.describe(OTHER).abstains()).isFalse();
@@ -449,22 +460,22 @@ final class ParticipationTest {
     void aNodeThatTheApplicationHasStartedWithAnEmptyLogKeepsItsId() throws IOException {
         enrollment = null;
         start(-1);
-        check();
+        runPeriodicCheck();
         append(3, HISTORY);
         response = memberThatSawEntry(10);
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).isEqualTo(Kind.RECOVERING);
 
         restart(3);
-        check();
+        runPeriodicCheck();
         assertThat(node.standing().kind()).as("this start had a log").isEqualTo(Kind.LOST);
     }
 
     @Test
-    void anApplicationsNodeWritesNothingIntoALogThatMayBeAnotherStateMachines() {
+    void anEmbeddedFollowerDoesNotWriteWhileTheLogMayBelongToADifferentStateMachine() {
         enrollment = null;
         start(0);
-        check();
+        runPeriodicCheck();
         assertThat(node.mayServe()).isTrue();
         assertThat(node.mayWrite()).isFalse();
 
@@ -473,20 +484,20 @@ final class ParticipationTest {
     }
 
     @Test
-    void anApplicationsEmptyNodeOpensItsSessionOnceAMemberHasAManifest() {
+    void anEmbeddedNodeWithAnEmptyLogMayWriteOnceAMemberReportsAManifestHistory() {
         enrollment = null;
         hasLeader = true;
         response = member("n1", "n2").setHistory("");
         start(-1);
-        check();
+        runPeriodicCheck();
         assertThat(node.mayWrite()).isFalse();
 
         response = member("n1", "n2");
-        check();
+        runPeriodicCheck();
         assertThat(node.mayWrite()).isTrue();
     }
 
-    /** All entries have term 1, and are committed. */
+    /** Returns a fake Ratis division whose log entries all have term 1 and are committed. */
     private RaftServer.Division division() {
         RaftLog log = fake(RaftLog.class, (method, arguments) -> switch (method) {
             case "isOpened" -> true;
@@ -502,7 +513,7 @@ final class ParticipationTest {
             case "getCurrentRole" -> RaftPeerRole.FOLLOWER;
             case "getLeaderId" -> hasLeader ? N2.getId() : null;
             case "isLeaderReady" -> isLeaderReady;
-            // As in Ratis, for a moment after the first role is set.
+            // Ratis throws this exception for a moment during startup.
             case "getLastAppliedIndex" -> throw new IllegalStateException("stateMachineUpdater is uninitialized");
             default -> false;
         });

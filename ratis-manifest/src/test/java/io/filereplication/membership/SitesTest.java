@@ -30,9 +30,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Voters learn their sites from the probes, in a random order in each round. No step of any test may close a circle of waiting members. */
+/**
+ * Tests how voters order the relay chain by site. They probe each other in a random order in each round, and every step
+ * asserts that there is no circular wait.
+ */
 final class SitesTest {
-    /** A node without a site has the report and the order of release 0.4.0. */
+    /** Marks a node without a site, which reports and orders the chain as release 0.4.0 does. */
     private static final char NO_SITE = '-';
 
     private static final int SETTLING_ROUNDS = 8;
@@ -40,7 +43,10 @@ final class SitesTest {
     private final Set<NodeId> voters = new TreeSet<>();
     private final Map<NodeId, Node> running = new TreeMap<>();
     private final Random random = new Random(1);
-    /** A wait for a relay lasts while the order of either member permits it, because one member polls and the other holds a request. */
+    /**
+     * Records which member may be waiting for which relay. An entry is removed only when both nodes' chain orders rule
+     * it out, because either node can keep a request pending.
+     */
     private final Set<Wait> waits = new HashSet<>();
 
     private NodeId origin = id(1);
@@ -100,7 +106,7 @@ final class SitesTest {
         "abcabc, 2, n1<n4 n3<n1 n4<n5 n5<n2 n6<n3",
         "aaaaa,  3, n1<n5 n2<n1 n4<n3 n5<n4",
     })
-    void theChainEntersEachSiteOnce(String sites, int from, String expected) {
+    void theRelayChainEntersEachSiteOnlyOnce(String sites, int from, String expected) {
         origin = id(from);
         start(sites);
 
@@ -108,7 +114,7 @@ final class SitesTest {
     }
 
     @Test
-    void allKeepTheOrderOfTheIdsWhileOneVoterHasNoSite() {
+    void theRelayChainIsOrderedByNodeIdWhileAnyVoterHasNoSite() {
         start("aba-a");
         assertThat(sources()).isEqualTo("n2<n1 n3<n2 n4<n3 n5<n4");
 
@@ -120,7 +126,7 @@ final class SitesTest {
     }
 
     @Test
-    void aVoterThatIsDownKeepsItsSiteAndIsNoRelay() {
+    void theRelayChainSkipsAStoppedVoterAndStaysOrderedBySite() {
         start("ababa");
 
         stop(5);
@@ -130,7 +136,7 @@ final class SitesTest {
 
     /** The restarted n3 cannot learn the site of n6, which the others remember. */
     @Test
-    void votersThatDisagreeRelayOnlyWithinTheirSites() {
+    void votersThatDisagreeOnTheChainOrderRelayOnlyWithinTheirOwnSite() {
         start("ababab");
         stop(6);
 
@@ -140,7 +146,7 @@ final class SitesTest {
     }
 
     @Test
-    void aNodeThatProbesNobodyKeepsTheOrderOfTheIds() {
+    void aNodeThatHasNotProbedItsPeersOrdersTheRelayChainByNodeId() {
         start("aba");
         Node unprobed = new Node(id(3), 'a');
 
@@ -150,7 +156,7 @@ final class SitesTest {
     }
 
     @Test
-    void membersNeverWaitInACircleWhileSitesBuildsAndVotersChange() {
+    void relayingNeverDeadlocksWhileVotersJoinLeaveOrChangeTheirSite() {
         start("ababa");
         for (int step = 0; step < 60; step++) {
             int number = 2 + random.nextInt(5);
@@ -163,7 +169,7 @@ final class SitesTest {
                 stop(number);
                 if (random.nextBoolean()) {
                     voters.remove(id(number));
-                    pass(SETTLING_ROUNDS);
+                    runRounds(SETTLING_ROUNDS);
                 }
             }
         }
@@ -174,19 +180,19 @@ final class SitesTest {
             voters.add(id(i + 1));
             running.put(id(i + 1), new Node(id(i + 1), sites.charAt(i)));
         }
-        pass(SETTLING_ROUNDS);
+        runRounds(SETTLING_ROUNDS);
     }
 
     private void add(int number, char site) {
         voters.add(id(number));
         running.put(id(number), new Node(id(number), site));
-        pass(SETTLING_ROUNDS);
+        runRounds(SETTLING_ROUNDS);
     }
 
     private void stop(int number) {
         Node stopped = running.remove(id(number));
         waits.removeIf(wait -> wait.member() == stopped || wait.relay() == stopped);
-        pass(SETTLING_ROUNDS);
+        runRounds(SETTLING_ROUNDS);
     }
 
     private void restart(int number, char site) {
@@ -194,19 +200,22 @@ final class SitesTest {
         add(number, site);
     }
 
-    private void pass(int rounds) {
+    private void runRounds(int rounds) {
         for (int round = 0; round < rounds; round++) {
             List<Node> order = new ArrayList<>(running.values());
             Collections.shuffle(order, random);
             for (Node node : order) {
                 node.poll();
-                assertNoCircle();
+                assertNoCircularWait();
             }
         }
     }
 
-    /** A filter or a failure can make a member wait for any of its relays, so all of them count. */
-    private void assertNoCircle() {
+    /**
+     * Asserts that there is no circular wait. All relays of a member are considered, because a filter or a failure can
+     * make it wait for any of them.
+     */
+    private void assertNoCircularWait() {
         waits.removeIf(wait -> wait.member().chain.feeds(wait.relay().self, origin)
                 && !wait.relay().chain.feeds(wait.member().self, origin));
         for (Node node : running.values()) {

@@ -30,9 +30,9 @@ import org.junit.jupiter.params.provider.EnumSource;
 final class SuccessionTest {
     private final Map<Integer, Node> nodes = new TreeMap<>();
     private final Set<Route> blocked = new HashSet<>();
-    private final Set<Integer> older = new HashSet<>();
-    private final Set<Integer> unfit = new HashSet<>();
-    private final Set<Integer> handicapped = new HashSet<>();
+    private final Set<Integer> withOlderBuild = new HashSet<>();
+    private final Set<Integer> ineligible = new HashSet<>();
+    private final Set<Integer> withHangingDisk = new HashSet<>();
     private final Set<Integer> lowPriority = new HashSet<>();
     private final List<Integer> transfers = new ArrayList<>();
     private final Random random = new Random(1);
@@ -63,8 +63,8 @@ final class SuccessionTest {
 
         Node(int self) {
             this.self = self;
-            reachability =
-                    new Reachability(id(self), this, voter -> connect(voter, Port.DATA), () -> !unfit.contains(self));
+            reachability = new Reachability(
+                    id(self), this, voter -> connect(voter, Port.DATA), () -> !ineligible.contains(self));
             succession = new Succession(reachability, this, NodeLog.of(id(self), null, () -> 0));
         }
 
@@ -86,7 +86,7 @@ final class SuccessionTest {
         @Override
         public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
             return connect(member, Port.RAFT)
-                    .thenApply(node -> older.contains(node.self)
+                    .thenApply(node -> withOlderBuild.contains(node.self)
                             ? ByteString.EMPTY
                             : node.reachability.report().encode());
         }
@@ -98,7 +98,7 @@ final class SuccessionTest {
 
         @Override
         public @Nullable String handicap() {
-            return handicapped.contains(self) ? "its disk hangs" : null;
+            return withHangingDisk.contains(self) ? "its disk hangs" : null;
         }
 
         @Override
@@ -131,15 +131,15 @@ final class SuccessionTest {
         for (int number = 1; number <= voters; number++) {
             nodes.put(number, new Node(number));
         }
-        pass(5);
+        runRounds(5);
     }
 
-    private void pass(int rounds) {
+    private void runRounds(int rounds) {
         for (int round = 0; round < rounds; round++) {
             List<Node> order = new ArrayList<>(nodes.values());
             Collections.shuffle(order, random);
             for (Node node : order) {
-                if (!older.contains(node.self)) {
+                if (!withOlderBuild.contains(node.self)) {
                     node.reachability.probe();
                     node.succession.check();
                 }
@@ -168,59 +168,59 @@ final class SuccessionTest {
 
     @ParameterizedTest
     @EnumSource
-    void aLeaderThatAcceptsNothingOnAPortHandsOverOnce(Port port) {
+    void aLeaderWithABlockedInboundPortTransfersLeadershipExactlyOnce(Port port) {
         start(3);
         block(2, 1, port);
         block(3, 1, port);
 
-        pass(9);
+        runRounds(9);
         assertThat(leader).isNotEqualTo(1);
-        pass(100);
+        runRounds(100);
 
         assertThat(transfers).hasSize(1);
         assertThat(problems(1)).hasSize(2).allMatch(problem -> problem.contains("port of this node"));
         assertThat(nodes.get(1).reachability.withoutFiles()).hasSize(port == Port.DATA ? 2 : 0);
         blocked.clear();
-        pass(3);
+        runRounds(3);
         assertThat(problems(1)).isEmpty();
     }
 
     @Test
-    void votersSkipEveryOtherRoundOnlyWhileAllLinksWork() {
+    void votersSkipEverySecondProbeRoundOnlyWhileAllConnectionsWork() {
         start(3);
         probes = 0;
-        pass(10);
+        runRounds(10);
         assertThat(probes).isEqualTo(5 * 12);
 
         block(2, 3, Port.DATA);
-        pass(10);
+        runRounds(10);
         probes = 0;
-        pass(10);
+        runRounds(10);
         assertThat(probes).isEqualTo(10 * 12);
     }
 
     @Test
-    void theVoterThatAllReachLeadsIfOneLinkIsCut() {
+    void leadershipMovesToTheFullyConnectedVoterIfTheLeaderLosesOneLink() {
         start(3);
         block(1, 3);
         block(3, 1);
 
-        pass(100);
+        runRounds(100);
 
         assertThat(transfers).containsExactly(2);
     }
 
     @Test
-    void theLeaderStaysWhileAFollowerComesAndGoes() {
+    void leadershipDoesNotMoveWhileAFollowerRestartsRepeatedly() {
         start(3);
         for (int rounds = 1; rounds < 50; rounds++) {
             isolate(2);
-            pass(rounds % 10);
+            runRounds(rounds % 10);
             assertThat(problems(1)).isEmpty();
             blocked.clear();
             nodes.put(2, new Node(2));
             for (int round = 0; round < 5; round++) {
-                pass(1);
+                runRounds(1);
                 assertThat(nodes.keySet()).allMatch(node -> problems(node).isEmpty());
             }
         }
@@ -229,124 +229,124 @@ final class SuccessionTest {
 
     @Test
     @Tag("slow")
-    void theLeadershipComesToRestInEveryNetwork() {
+    void leadershipTransfersEventuallyStopForRandomSetsOfBlockedPorts() {
         start(5);
         for (int network = 0; network < 60; network++) {
             blocked.clear();
             for (int i = random.nextInt(16); i > 0; i--) {
                 block(1 + random.nextInt(5), 1 + random.nextInt(5), Port.values()[random.nextInt(2)]);
             }
-            pass(30);
+            runRounds(30);
             transfers.clear();
-            pass(30);
+            runRounds(30);
             assertThat(transfers).as("%s", blocked).isEmpty();
         }
     }
 
     @Test
-    void aVoterWithoutAReportCountsAsAnOlderBuild() {
-        older.add(3);
+    void aVoterOfAnOlderBuildIsListedAsHavingNoReachabilityReport() {
+        withOlderBuild.add(3);
         start(3);
-        pass(2);
+        runRounds(2);
         assertThat(nodes.get(1).reachability.withoutReport()).containsExactly(id(3));
     }
 
     @Test
-    void aVoterThatMayNotLeadOrHasAnOlderBuildIsNotChosen() {
-        older.add(3);
-        unfit.add(2);
+    void anUnreachableLeaderDoesNotHandOverToAnIneligibleVoterOrAnOlderBuild() {
+        withOlderBuild.add(3);
+        ineligible.add(2);
         start(3);
         block(2, 1);
         block(3, 1);
-        pass(20);
+        runRounds(20);
         assertThat(transfers).isEmpty();
 
-        unfit.clear();
-        pass(8);
+        ineligible.clear();
+        runRounds(8);
 
         assertThat(transfers).containsExactly(2);
     }
 
     @Test
-    void aVoterWithALowerPriorityIsNotChosen() {
+    void leadershipIsNotTransferredToAVoterWithALowerPriority() {
         lowPriority.add(3);
         start(3);
         assertThat(nodes.get(1).succession.resign()).isCompleted();
         block(1, 2);
         block(3, 2);
 
-        pass(100);
+        runRounds(100);
 
         assertThat(transfers).containsExactly(2, 1);
     }
 
     @Test
-    void aHandicappedLeaderHandsOverToAVoterThatMayLead() {
-        unfit.add(3);
+    void aLeaderWithAHangingDiskTransfersLeadershipToAnEligibleVoter() {
+        ineligible.add(3);
         start(3);
-        handicapped.add(1);
+        withHangingDisk.add(1);
 
-        pass(1);
+        runRounds(1);
         assertThat(transfers).containsExactly(2);
-        pass(100);
+        runRounds(100);
 
         assertThat(transfers).containsExactly(2);
         assertThat(stepDowns).isZero();
     }
 
     @Test
-    void aHandicappedLeaderWithTheHighestPriorityStepsDownEachTimeThatItIsElected() {
+    void aLeaderWithAHangingDiskAndTheHighestPriorityStepsDownAfterEachElection() {
         lowPriority.addAll(List.of(2, 3));
         start(3);
-        handicapped.add(1);
+        withHangingDisk.add(1);
 
-        pass(2);
+        runRounds(2);
         leader = 1;
-        pass(1);
+        runRounds(1);
 
         assertThat(transfers).isEmpty();
         assertThat(stepDowns).isEqualTo(2);
     }
 
     @Test
-    void aHandicappedLeaderStepsDownIfTheTransferFails() {
+    void aLeaderWithAHangingDiskStepsDownIfTheLeadershipTransferFails() {
         start(3);
         transfersFail = true;
-        handicapped.add(1);
+        withHangingDisk.add(1);
 
-        pass(1);
+        runRounds(1);
 
         assertThat(transfers).hasSize(1);
         assertThat(stepDowns).isOne();
     }
 
-    /** A leader whose build is too old still votes, so a group of two goes on. */
+    /** A leader that hands over because its build is too old still votes, so a group of two keeps its quorum. */
     @ParameterizedTest
     @CsvSource({"1, 1", "2, 2"})
-    void aHandicappedLeaderNeedsOnlyOneOtherVoter(int voters, int nextLeader) {
+    void aLeaderWithAHangingDiskTransfersLeadershipUnlessItIsTheOnlyVoter(int voters, int nextLeader) {
         start(voters);
-        handicapped.add(1);
+        withHangingDisk.add(1);
 
-        pass(20);
+        runRounds(20);
 
         assertThat(leader).isEqualTo(nextLeader);
     }
 
     @Test
-    void aTransferThatFailsIsRepeatedAtGrowingIntervals() {
+    void aFailedLeadershipTransferIsRetriedWithBackoff() {
         start(3);
         transfersFail = true;
         block(2, 1);
 
-        pass(120);
+        runRounds(120);
 
         assertThat(transfers).hasSize(5);
     }
 
     @Test
-    void aStoppingLeaderHandsOverToAVoterThatMayLead() {
-        older.add(2);
-        unfit.add(3);
+    void aStoppingLeaderTransfersLeadershipToAnEligibleVoter() {
+        withOlderBuild.add(2);
+        ineligible.add(3);
         start(3);
         assertThat(nodes.get(3).succession.resign()).isCompleted();
         assertThat(transfers).isEmpty();
@@ -357,7 +357,7 @@ final class SuccessionTest {
     }
 
     @Test
-    void aFailedHandOverBeforeAStopIsNoWarning() {
+    void aFailedLeadershipTransferDuringShutdownIsLoggedAtInfoLevel() {
         transfersFail = true;
         start(3);
         try (CapturedLog log = new CapturedLog()) {
