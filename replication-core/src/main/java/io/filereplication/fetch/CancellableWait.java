@@ -38,13 +38,16 @@ final class CancellableWait {
         this.check = check;
     }
 
-    /** Returns a waiting that also ends after {@code limit}, because {@code peer} is silent. */
+    /**
+     * Returns a copy whose waits also throw a {@link SilentPeerException} for {@code peer} once {@code limit} has
+     * passed.
+     */
     CancellableWait atMost(NodeId peer, Duration limit) {
-        long begun = nanoTime();
+        long startNanos = nanoTime();
         return new CancellableWait(
                 () -> {
                     check();
-                    if (nanoTime() - begun >= limit.toNanos()) {
+                    if (nanoTime() - startNanos >= limit.toNanos()) {
                         throw new SilentPeerException(peer + " was silent for " + limit);
                     }
                 },
@@ -67,7 +70,7 @@ final class CancellableWait {
         }
     }
 
-    /** Like {@link #sleepSlice}, but ends with {@code event}. */
+    /** Like {@link #sleepSlice}, but returns early when {@code event} completes. */
     void awaitSlice(CompletableFuture<?> event, long nanos) throws FetchException, InterruptedException {
         check();
         if (nanos > 0) {

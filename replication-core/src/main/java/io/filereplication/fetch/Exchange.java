@@ -12,8 +12,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The response to one request. Authenticates each message, and tells {@link PeerSessions} if the session is rejected or in doubt. Used by
- * one thread.
+ * The response to one request. Authenticates each message, and tells {@link PeerSessions} if the peer rejects the
+ * session or does not respond. Used by one thread.
  */
 final class Exchange implements AutoCloseable {
     private static final PacketReader NO_MESSAGES = new PacketReader(List.of());
@@ -63,7 +63,7 @@ final class Exchange implements AutoCloseable {
             hasResponded = true;
             return message;
         } catch (WireException e) {
-            releaseAll(); // before the response is closed
+            releaseAll(); // the packets must be released before the response is closed
             sessions.failed(peer, session, response, e);
             throw e;
         } catch (SilentPeerException e) {
@@ -80,7 +80,7 @@ final class Exchange implements AutoCloseable {
         }
     }
 
-    /** Returns true if the packet of the latest message has a further one. */
+    /** Returns true if the current packet contains more messages. */
     boolean isWithinPacket() {
         return messages.hasNext();
     }

@@ -32,7 +32,10 @@ public record FetchConfig(
         }
     }
 
-    /** In the order of the parameters: 10 s, 15 s, 3 s, 60 s, 10 min. */
+    /**
+     * Returns the defaults: 10 s to connect, 15 s for the acknowledgement, 3 s of silence, 60 s without progress, and a
+     * session age of 10 min.
+     */
     public static FetchConfig defaults() {
         return new FetchConfig(
                 Duration.ofSeconds(10),

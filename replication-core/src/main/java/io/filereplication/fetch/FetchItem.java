@@ -24,12 +24,14 @@ import org.jspecify.annotations.Nullable;
  * @param entry the file to fetch, with its expected digest
  * @param destination receives the bytes. The fetch resumes at its current length, which is 0 or a multiple of the chunk
  *     size
- * @param hasher has hashed exactly the bytes in {@code destination}, before and after the fetch. Do not use it any more after a checksum
- *     mismatch or a failure of this node's disk
- * @param cancelled true once the file is no longer needed. A fetcher polls this, and then fails with {@link FetchException.Kind#CANCELLED}
- * @param stripes further peers that send ranges of a file that is fetched alone, or null. Only failures of the fetch's own peer are its
- *     outcome, except for a checksum mismatch, which is the fault of {@link Stripes#sender}
- * @param end the offset at which the fetch ends: the size of the file, or a chunk boundary of an upload, which may grow meanwhile
+ * @param hasher has hashed exactly the bytes in {@code destination}, before and after the fetch. Do not use it any more
+ *     after a checksum mismatch or a failure of this node's disk
+ * @param cancelled true once the file is no longer needed. A fetcher polls this, and then fails with
+ *     {@link FetchException.Kind#CANCELLED}
+ * @param stripes further peers that send ranges of this file in parallel, or null. Their failures do not fail the
+ *     fetch, except for a checksum mismatch, which is attributed to {@link Stripes#sender}
+ * @param end the offset at which the fetch ends: the size of the file, or a chunk boundary of an upload, which may grow
+ *     meanwhile
  * @param onAppended gets the number of bytes of each append, so that metrics show the progress of a long fetch
  */
 public record FetchItem(
@@ -56,7 +58,7 @@ public record FetchItem(
         }
     }
 
-    /** Returns a copy with these stripes. */
+    /** Returns a copy that fetches ranges from the peers of {@code others} in parallel. */
     @Internal
     public FetchItem with(@Nullable Stripes others) {
         return new FetchItem(entry, destination, hasher, cancelled, others, end, onAppended);
@@ -73,33 +75,35 @@ public record FetchItem(
      * and does not close the stream. If the stream fails or ends early, the next fetch continues after the last complete MiB.
      */
     public FetchOutcome receive(InputStream in) {
-        long begun = offset();
+        long startOffset = offset();
         byte[] chunk = new byte[(int) Math.min(PrefixDigests.CHUNK_BYTES, entry.sizeBytes())];
         try {
             while (offset() < entry.sizeBytes()) {
                 int length = (int) Math.min(chunk.length, entry.sizeBytes() - offset());
                 if (cancelled.getAsBoolean()) {
-                    return failed(Kind.CANCELLED, "the fetch was cancelled", begun);
+                    return failed(Kind.CANCELLED, "the fetch was cancelled", startOffset);
                 } else if (in.readNBytes(chunk, 0, length) < length) {
-                    return failed(Kind.UNREACHABLE, "the stream ended early", begun);
+                    return failed(Kind.UNREACHABLE, "the stream ended early", startOffset);
                 }
                 append(ByteBuffer.wrap(chunk, 0, length));
                 hasher.update(ByteBuffer.wrap(chunk, 0, length));
             }
         } catch (IOException e) {
-            return failed(Kind.UNREACHABLE, Reasons.of(e), begun);
+            return failed(Kind.UNREACHABLE, Reasons.of(e), startOffset);
         } catch (StorageException e) {
-            return new FetchOutcome.NotStored(e, offset() - begun);
+            return new FetchOutcome.NotStored(e, offset() - startOffset);
         }
-        // Another peer may have sent a wrong beginning, so this peer must send the whole file before it is blamed.
-        Kind ifWrong = begun > 0 ? Kind.BAD_OFFSET : Kind.CHECKSUM_MISMATCH;
+        // In a resumed fetch, the corrupt bytes may have come from an earlier peer. So a mismatch counts against this
+        // peer only if it sent the whole file.
+        Kind mismatchKind = startOffset > 0 ? Kind.BAD_OFFSET : Kind.CHECKSUM_MISMATCH;
         return entry.hasContent(hasher.digestSoFar(), offset())
-                ? new FetchOutcome.Received(offset() - begun)
-                : failed(ifWrong, "the bytes have another SHA-256", begun);
+                ? new FetchOutcome.Received(offset() - startOffset)
+                : failed(mismatchKind, "the bytes have another SHA-256", startOffset);
     }
 
-    private FetchOutcome failed(Kind kind, String reason, long begun) {
-        return new FetchOutcome.Failed(new FetchException(kind, entry.version() + ": " + reason), offset() - begun);
+    private FetchOutcome failed(Kind kind, String reason, long startOffset) {
+        return new FetchOutcome.Failed(
+                new FetchException(kind, entry.version() + ": " + reason), offset() - startOffset);
     }
 
     /** Appends verified bytes to the destination, and reports them. */

@@ -42,9 +42,12 @@ final class FetchRun {
     private static final Duration BUSY_PAUSE = Duration.ofMillis(250);
     /** A link is slow if a chunk needs this long. One chunk in flight then covers the round trip of the next request. */
     private static final long SLOW_CHUNK_NANOS = Duration.ofMillis(50).toNanos();
-    /** While the head of a striped run is awaited, the other responses are polled this often. */
+    /** While a striped fetch waits for its oldest request, it polls the other responses at this interval. */
     private static final Duration POLL = Duration.ofMillis(10);
-    /** A peer serves each request on its own thread, so a request that follows another one sooner could overtake it. */
+    /**
+     * The delay before the next request to a peer that has not responded yet. A peer serves each request on its own
+     * thread, so without a delay the later request could overtake the earlier one.
+     */
     private static final Duration HEAD_START = Duration.ofMillis(10);
 
     private final NodeId firstPeer;
@@ -66,19 +69,22 @@ final class FetchRun {
     private final class Request {
         final NodeId peer;
         final RangePlan.Step step;
-        /** Limits a striped run's wait for the session. The window stands still meanwhile, so a silent peer gets little time. */
-        final CancellableWait forSession;
+        /**
+         * Limits how long a striped fetch waits for the session with this peer. The limit is short, because the whole
+         * fetch stalls meanwhile.
+         */
+        final CancellableWait sessionWait;
         /** Authentic messages that are not handled yet. */
         final Deque<ResponseMessage> arrived = new ArrayDeque<>();
         /** Null until the request is sent. */
         @Nullable
         Exchange exchange;
         /** The file bytes that have not arrived yet. */
-        long owedBytes;
-        /** The wait for the latest packet. */
+        long outstandingBytes;
+        /** How long this request waited for its latest packet. */
         long waitedNanos;
 
-        long heardNanos;
+        long lastMessageNanos;
         long progressNanos;
         int rejectedSessions;
         int busyRejections;
@@ -86,22 +92,25 @@ final class FetchRun {
         Request(NodeId peer, RangePlan.Step step) {
             this.peer = peer;
             this.step = step;
-            this.forSession = waiting.atMost(peer, config.silenceLimit());
-            this.owedBytes = step.bytes();
+            this.sessionWait = waiting.atMost(peer, config.silenceLimit());
+            this.outstandingBytes = step.bytes();
         }
 
         long offset() {
             return step.ranges().get(0).offset();
         }
 
-        /** A stripe does not await its trailer, which proves no more than the digests and may queue behind other frames. */
+        /**
+         * Returns true if the response is complete. A striped fetch does not wait for the trailer, because the digests
+         * already verify the bytes, and the trailer may be queued behind other frames.
+         */
         boolean hasArrived() {
-            return exchange != null && (stripes == null ? exchange.isOver() : owedBytes == 0);
+            return exchange != null && (stripes == null ? exchange.isOver() : outstandingBytes == 0);
         }
 
         void restartTimeouts() {
-            heardNanos = waiting.nanoTime();
-            progressNanos = heardNanos;
+            lastMessageNanos = waiting.nanoTime();
+            progressNanos = lastMessageNanos;
         }
 
         void close() {
@@ -165,7 +174,7 @@ final class FetchRun {
         return files.stream().allMatch(FileReception::isOver);
     }
 
-    /** Handles the next message of the head, or gives up a peer that takes too long. */
+    /** Handles the next message for the oldest request, or checks the timeouts if no message has arrived. */
     private void advance(Request head) throws FetchException, InterruptedException {
         if (head.arrived.isEmpty()) {
             poll(head, stripes == null ? nanosUntilTimeout(head) : POLL.toNanos());
@@ -184,7 +193,8 @@ final class FetchRun {
             withdraw(head::equals);
         }
         if (stripes == null && !window.isEmpty()) {
-            // Nothing was read meanwhile, so the time on this node's disk must not count against the peer.
+            // Restarts the timeouts, because the time spent writing to this node's disk must not count against the
+            // peer.
             window.get(0).restartTimeouts();
         }
     }
@@ -196,7 +206,8 @@ final class FetchRun {
                 file.acknowledged(acknowledged.prefix());
                 requestAheadIfDue(head);
             } else if (!file.continues(acknowledged.prefix())) {
-                // This peer or an earlier one is wrong. The comparison with the manifest tells in the end.
+                // Either this peer or an earlier one has wrong bytes. The file's digest in the manifest decides at the
+                // end.
                 leaveOut(stripes, head.peer, Absence.FINAL);
             }
         } else if (message instanceof ResponseMessage.Rejected rejected) {
@@ -230,7 +241,7 @@ final class FetchRun {
      */
     private void requestAheadIfDue(Request head) throws FetchException, InterruptedException {
         boolean isFast = allWaitedNanos < (double) SLOW_CHUNK_NANOS * allFrameBytes / Protocol.CHUNK_BYTES;
-        if (stripes == null && window.size() == 1 && (isFast || head.owedBytes <= Protocol.CHUNK_BYTES)) {
+        if (stripes == null && window.size() == 1 && (isFast || head.outstandingBytes <= Protocol.CHUNK_BYTES)) {
             requestNext();
         }
     }
@@ -244,7 +255,7 @@ final class FetchRun {
         }
     }
 
-    /** Gives each range of the window that has no peer to one, the first range first. */
+    /** Assigns a peer to each unassigned range in the window, in file order. */
     private void assignStripes(Stripes stripes) {
         FileReception file = files.get(0);
         long size = file.entry().sizeBytes();
@@ -257,7 +268,8 @@ final class FetchRun {
             boolean isLast = i == window.size();
             long end = Math.min(at + rangeBytes, isLast ? size : window.get(i).offset());
             if (end > at) {
-                // A gap is always filled, because the ranges behind it have been requested.
+                // A gap that a withdrawn request has left is always reassigned, because the later ranges cannot be
+                // appended without it.
                 boolean isWanted = !isLast || (end <= limit && !stripes.hasOnlyFirst());
                 NodeId peer = isWanted ? stripes.assign(end - at, waiting.nanoTime()) : null;
                 if (peer == null) {
@@ -269,7 +281,10 @@ final class FetchRun {
         }
     }
 
-    /** Takes all messages that have arrived, and sends the requests whose sessions have opened. So the handshakes overlap. */
+    /**
+     * Reads all messages that have arrived, and sends each request whose session is now open. Nothing blocks, so the
+     * handshakes with several peers run in parallel.
+     */
     private void pollAll() throws FetchException, InterruptedException {
         for (Request request : List.copyOf(window)) {
             int before;
@@ -292,7 +307,7 @@ final class FetchRun {
                 send(request, nanos);
             }
         } catch (WireException e) {
-            onBroken(request, e);
+            onProtocolError(request, e);
         } catch (FetchException e) {
             fail(request.peer, e);
         }
@@ -306,7 +321,8 @@ final class FetchRun {
 
     private boolean isUnderWay(Request request) {
         return request.exchange != null
-                && (request.exchange.hasResponded() || waiting.nanoTime() - request.heardNanos >= HEAD_START.toNanos());
+                && (request.exchange.hasResponded()
+                        || waiting.nanoTime() - request.lastMessageNanos >= HEAD_START.toNanos());
     }
 
     /** A striped run sends the request only if the session opens within {@code nanos}. */
@@ -315,7 +331,7 @@ final class FetchRun {
         waiting.check();
         ClientSession session = stripes == null
                 ? sessions.session(peer, waiting)
-                : sessions.poll(peer, request.forSession, Duration.ofNanos(nanos));
+                : sessions.poll(peer, request.sessionWait, Duration.ofNanos(nanos));
         if (session == null) {
             return;
         }
@@ -324,9 +340,10 @@ final class FetchRun {
                         .noneMatch(other -> other.peer.equals(peer) && other.exchange != null && !other.hasArrived())) {
             stripes.begins(peer, waiting.nanoTime());
         }
-        // An upload often comes in single chunks, which must not delay small puts.
+        // Uploads always use the bulk connection. They often arrive in single chunks, which would otherwise delay small
+        // puts.
         boolean isUpload = files.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE;
-        Lane lane = stripes == null && !isUpload ? Lane.of(request.owedBytes) : Lane.BULK;
+        Lane lane = stripes == null && !isUpload ? Lane.of(request.outstandingBytes) : Lane.BULK;
         request.exchange = sessions.send(peer, session, session.request(request.step.ranges()), lane);
         request.restartTimeouts();
     }
@@ -341,10 +358,10 @@ final class FetchRun {
         long now = waiting.nanoTime();
         hasResponded = true;
         if (beginsPacket) {
-            request.waitedNanos = now - request.heardNanos;
+            request.waitedNanos = now - request.lastMessageNanos;
             allWaitedNanos += request.waitedNanos;
         }
-        request.heardNanos = now;
+        request.lastMessageNanos = now;
         if (message instanceof ResponseMessage.Wait) {
             return;
         } else if (message instanceof ResponseMessage.AllRejected rejected) {
@@ -355,7 +372,7 @@ final class FetchRun {
         } else if (message instanceof ResponseMessage.Frame frame) {
             sessions.silenceLimit(request.peer).waited(request.waitedNanos, now);
             allFrameBytes += frame.length();
-            request.owedBytes -= frame.length();
+            request.outstandingBytes -= frame.length();
             if (stripes != null) {
                 exchange.retain();
                 if (request.hasArrived()) {
@@ -376,14 +393,14 @@ final class FetchRun {
     private long nanosUntilTimeout(Request head) {
         long now = waiting.nanoTime();
         return Math.min(
-                silenceLimitNanos(head, now) - (now - head.heardNanos),
+                silenceLimitNanos(head, now) - (now - head.lastMessageNanos),
                 config.progressTimeout().toNanos() - (now - head.progressNanos));
     }
 
     private void checkTimeouts(Request head, Exchange exchange) throws FetchException {
         long now = waiting.nanoTime();
         long silence = silenceLimitNanos(head, now);
-        if (now - head.heardNanos >= silence) {
+        if (now - head.lastMessageNanos >= silence) {
             fail(head.peer, exchange.timedOut(Duration.ofNanos(silence)));
         } else if (now - head.progressNanos >= config.progressTimeout().toNanos()) {
             String message = head.peer + " made no progress for " + config.progressTimeout();
@@ -393,8 +410,11 @@ final class FetchRun {
         }
     }
 
-    /** A peer that rejects the session has probably restarted, which is no failure of authentication. */
-    private void onBroken(Request request, WireException e) throws FetchException {
+    /**
+     * Handles a protocol error. A rejected session is retried before it counts as an authentication failure, because
+     * the peer has probably just restarted.
+     */
+    private void onProtocolError(Request request, WireException e) throws FetchException {
         if (e.kind() != WireException.Kind.SESSION_REJECTED || ++request.rejectedSessions > MAX_REJECTED_SESSIONS) {
             fail(request.peer, FetchFailures.broken(request.peer, e));
         } else if (stripes != null) {
@@ -438,8 +458,8 @@ final class FetchRun {
     }
 
     /** Closes these requests, and removes them from the window. */
-    private void withdraw(Predicate<Request> which) {
-        List<Request> withdrawn = window.stream().filter(which).toList();
+    private void withdraw(Predicate<Request> filter) {
+        List<Request> withdrawn = window.stream().filter(filter).toList();
         window.removeAll(withdrawn);
         withdrawn.forEach(Request::close);
     }

@@ -14,23 +14,23 @@ import org.jspecify.annotations.Nullable;
 final class FileReception {
     private final NodeId peer;
     private final FetchItem item;
-    private final long begunAt;
+    private final long startOffset;
     private @Nullable FetchOutcome outcome;
     private boolean acknowledged;
 
     FileReception(NodeId peer, FetchItem item) {
         this.peer = peer;
         this.item = item;
-        this.begunAt = item.offset();
-        if (begunAt > entry().sizeBytes()) {
+        this.startOffset = item.offset();
+        if (startOffset > entry().sizeBytes()) {
             failed(
                     Kind.BAD_OFFSET,
-                    begunAt + " bytes of " + entry().version() + " are here, but the file has only "
+                    startOffset + " bytes of " + entry().version() + " are here, but the file has only "
                             + entry().sizeBytes());
-        } else if (begunAt == entry().sizeBytes()) {
+        } else if (startOffset == entry().sizeBytes()) {
             // No bytes are missing, for example because the file is empty, so no request is needed.
             finishWithoutThePeer();
-        } else if (begunAt % Protocol.CHUNK_BYTES != 0) {
+        } else if (startOffset % Protocol.CHUNK_BYTES != 0) {
             failed(Kind.BAD_OFFSET, "The partial bytes of " + entry().version() + " do not end at a chunk boundary");
         }
     }
@@ -44,7 +44,7 @@ final class FileReception {
         return item.hasher().position();
     }
 
-    /** See {@link FetchItem#end}. */
+    /** The offset at which the fetch ends; see {@link FetchItem#end}. */
     long end() {
         return item.end().getAsLong();
     }
@@ -60,7 +60,7 @@ final class FileReception {
 
     long received() {
         // After a failed write, the file may be shorter than at the start.
-        return Math.max(0, item.destination().length() - begunAt);
+        return Math.max(0, item.destination().length() - startOffset);
     }
 
     void failed(FetchException reason) {
@@ -85,7 +85,8 @@ final class FileReception {
             return;
         }
         if (!continues(prefix)) {
-            // Before this fetch has received a byte, the partial file may be wrong. Later, the peer contradicts itself.
+            // At the first acknowledgement of a resumed fetch, the local partial file may be the corrupt side. In all
+            // other cases, the peer's digests are inconsistent.
             if (acknowledged || position() == 0) {
                 failed(Kind.CHECKSUM_MISMATCH, peer + " sent contradictory checksums of " + entry().version());
             } else {

@@ -13,7 +13,7 @@ public enum Lane {
      * Handshakes, hold and snapshot list requests, and range requests of up to {@link Protocol#SMALL_RESPONSE_BYTES}.
      */
     SMALL,
-    /** Larger requests. */
+    /** Range requests above {@link Protocol#SMALL_RESPONSE_BYTES}, and all ranges of striped fetches and uploads. */
     BULK;
 
     /** The connection for a request of {@code fileBytes} bytes. */

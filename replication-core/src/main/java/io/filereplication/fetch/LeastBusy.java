@@ -16,7 +16,7 @@ import org.jspecify.annotations.Nullable;
 public final class LeastBusy {
     private final PeerHealth health;
     private final PerMember<Link> links;
-    private long loans;
+    private long choices;
 
     LeastBusy(Membership membership, PeerHealth health) {
         this.links = new PerMember<>(membership, Link::new);
@@ -26,8 +26,11 @@ public final class LeastBusy {
     private static final class Link {
         /** The number of workers that catch up from the peer. */
         int workers;
-        /** The value of {@link LeastBusy#loans} when a worker last chose the peer. */
-        long lastLoan;
+        /**
+         * The sequence number of the last time that a worker chose this peer. Ties go to the least recently chosen
+         * peer.
+         */
+        long lastChoice;
     }
 
     /** The candidates that have neither failed nor lacked a file recently, in their order. */
@@ -38,17 +41,17 @@ public final class LeastBusy {
     }
 
     /**
-     * Chooses the candidate from which the fewest workers catch up, or null if none is well. A slow peer keeps its worker longer, so faster
-     * peers send more files. Call {@link #giveBack} afterwards.
+     * Chooses the candidate from which the fewest workers catch up, or null if none is healthy. A slow peer keeps its
+     * worker longer, so faster peers send more files. Call {@link #giveBack} afterwards.
      */
     public synchronized @Nullable NodeId borrow(List<NodeId> candidates, FileEntry entry) {
         NodeId best = well(candidates, entry).stream()
                 .min(Comparator.comparingInt((NodeId peer) -> links.of(peer).workers)
-                        .thenComparingLong(peer -> links.of(peer).lastLoan))
+                        .thenComparingLong(peer -> links.of(peer).lastChoice))
                 .orElse(null);
         if (best != null) {
             links.of(best).workers++;
-            links.of(best).lastLoan = ++loans;
+            links.of(best).lastChoice = ++choices;
         }
         return best;
     }

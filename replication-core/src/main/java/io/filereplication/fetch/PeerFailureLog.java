@@ -17,62 +17,63 @@ final class PeerFailureLog {
     private static final Logger LOG = LoggerFactory.getLogger(PeerFailureLog.class);
     private static final int MAX_PEERS = 1_024;
 
-    /** The last logged failure of a peer. {@code lasts} is true until the peer recovers. */
-    private record Written(Condition condition, long atNanos, boolean lasts) {}
+    /** The last logged failure of a peer. {@code isOngoing} is true until the peer recovers. */
+    private record LoggedFailure(Condition condition, long atNanos, boolean isOngoing) {}
 
     private final NodeLog log;
     private final Ticker ticker;
     /** Guarded by this. */
-    private final Map<NodeId, Written> written = new HashMap<>();
+    private final Map<NodeId, LoggedFailure> lastLogged = new HashMap<>();
 
     PeerFailureLog(NodeLog log, Ticker ticker) {
         this.log = log;
         this.ticker = ticker;
     }
 
-    void unreachable(NodeId peer, String why) {
-        if (isNews(peer, Condition.UNREACHABLE)) {
-            log.info(LOG, "cannot reach {}: {} (not logged again until the peer answers)", peer, why);
+    void unreachable(NodeId peer, String reason) {
+        if (shouldLog(peer, Condition.UNREACHABLE)) {
+            log.info(LOG, "cannot reach {}: {} (not logged again until the peer answers)", peer, reason);
         }
     }
 
-    void proofFailed(NodeId peer, String why) {
-        if (isNews(peer, Condition.RESTING)) {
+    void proofFailed(NodeId peer, String reason) {
+        if (shouldLog(peer, Condition.RESTING)) {
             log.warn(
                     LOG,
                     "authentication with {} failed and is retried once a minute. Check that both nodes have the same secret, cluster name and group. Reason: {}",
                     peer,
-                    why);
+                    reason);
         }
     }
 
     void responded(NodeId peer) {
-        if (wasBad(peer)) {
+        if (markRecovered(peer)) {
             log.info(LOG, "{} answers again", peer);
         }
     }
 
-    private synchronized boolean isNews(NodeId peer, Condition condition) {
-        Written last = written.get(peer);
+    private synchronized boolean shouldLog(NodeId peer, Condition condition) {
+        LoggedFailure last = lastLogged.get(peer);
         long now = ticker.nanoTime();
-        if (last == null ? written.size() >= MAX_PEERS : last.lasts && last.condition == condition) {
+        if (last == null ? lastLogged.size() >= MAX_PEERS : last.isOngoing && last.condition == condition) {
             return false;
         }
-        // A peer that has restarted with a wrong secret was unreachable just before.
+        // An authentication failure right after an outage is logged at once: the peer may have restarted with a wrong
+        // secret.
         boolean isWorse = last != null && last.condition == Condition.UNREACHABLE && condition == Condition.RESTING;
         if (last != null && !isWorse && now - last.atNanos < NodeLog.SUMMARY_INTERVAL.toNanos()) {
             return false; // if the failure lasts, it is logged later
         }
-        written.put(peer, new Written(condition, now, true));
+        lastLogged.put(peer, new LoggedFailure(condition, now, true));
         return true;
     }
 
-    private synchronized boolean wasBad(NodeId peer) {
-        Written last = written.get(peer);
-        if (last == null || !last.lasts) {
+    private synchronized boolean markRecovered(NodeId peer) {
+        LoggedFailure last = lastLogged.get(peer);
+        if (last == null || !last.isOngoing) {
             return false;
         }
-        written.put(peer, new Written(last.condition, last.atNanos, false));
+        lastLogged.put(peer, new LoggedFailure(last.condition, last.atNanos, false));
         return true;
     }
 }

@@ -56,17 +56,17 @@ public final class PeerHealth {
      * {@link Condition#RESTING}, because an authentication failure also aborts the other exchanges on its connection.
      */
     public void failed(NodeId peer) {
-        saw(peer, Condition.UNREACHABLE, UNREACHABLE_NANOS);
+        setCondition(peer, Condition.UNREACHABLE, UNREACHABLE_NANOS);
     }
 
     /** Records that the peer rejected a request as busy. */
     public void wasBusy(NodeId peer) {
-        saw(peer, Condition.BUSY, BUSY_NANOS);
+        setCondition(peer, Condition.BUSY, BUSY_NANOS);
     }
 
     /** Records that authentication with the peer failed in either direction. */
     public void failedAuthentication(NodeId peer) {
-        saw(peer, Condition.RESTING, REST_NANOS);
+        setCondition(peer, Condition.RESTING, REST_NANOS);
     }
 
     /** Records that the peer sent bytes of {@code path} that did not match their digest. */
@@ -88,7 +88,10 @@ public final class PeerHealth {
         }
     }
 
-    /** Returns true if {@code peer} has just lacked a file. It probably catches up too, and lacks the next ones. */
+    /**
+     * Returns true if {@code peer} reported a file as missing within the last second. Such a peer is probably catching
+     * up too, and lacks the next files as well.
+     */
     public synchronized boolean lacksFiles(NodeId peer) {
         Long until = lackingUntil.get(peer);
         return until != null && ticker.nanoTime() - until < 0;
@@ -99,7 +102,7 @@ public final class PeerHealth {
         olderBuilds = Set.copyOf(members);
     }
 
-    /** Returns false for the {@link #olderBuilds}. */
+    /** Returns true if the peer's release can prefetch uploads, which the {@link #olderBuilds} cannot. */
     boolean knowsUploads(NodeId peer) {
         return !olderBuilds.contains(peer);
     }
@@ -121,7 +124,7 @@ public final class PeerHealth {
         return condition(peer) == Condition.WELL && !hasBadCopy(peer, path);
     }
 
-    private synchronized void saw(NodeId peer, Condition condition, long nanos) {
+    private synchronized void setCondition(NodeId peer, Condition condition, long nanos) {
         long now = ticker.nanoTime();
         if (condition == Condition.UNREACHABLE && condition(peer) == Condition.RESTING) {
             return;

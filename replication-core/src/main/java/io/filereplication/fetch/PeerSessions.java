@@ -89,7 +89,10 @@ final class PeerSessions {
         return poll(server, waiting, timeout, true);
     }
 
-    /** Without {@code joinsRenewal}, the caller uses the old session while another worker polls its renewal. */
+    /**
+     * If {@code joinsRenewal} is false and the old session is usable, returns the old session instead of continuing a
+     * renewal that another worker has started.
+     */
     private @Nullable ClientSession poll(NodeId server, CancellableWait waiting, Duration timeout, boolean joinsRenewal)
             throws FetchException, InterruptedException {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
@@ -102,7 +105,7 @@ final class PeerSessions {
             ClientSession session = usable(peer, now);
             hello = session == null || joinsRenewal ? peer.takeUnattended() : null;
             if (hello == null) {
-                if (session != null && !(isDue(peer, session, now) && peer.mayRenew(now))) {
+                if (session != null && !(isRenewalDue(peer, session, now) && peer.mayRenew(now))) {
                     return session;
                 }
                 wait = session == null ? peer.nanosToNextHello(now) : 0;
@@ -154,8 +157,8 @@ final class PeerSessions {
         return isUsable ? session : null;
     }
 
-    private boolean isDue(Peer peer, ClientSession session, long now) {
-        return peer.inDoubt
+    private boolean isRenewalDue(Peer peer, ClientSession session, long now) {
+        return peer.hasTimedOut
                 || now - peer.sessionNanos >= config.sessionAge().toNanos()
                 || session.requests() >= RENEWAL_REQUESTS;
     }
@@ -168,7 +171,10 @@ final class PeerSessions {
         reject(response, e);
     }
 
-    /** Counts the message that caused {@code e} and closes the connection of {@code response}. Errors that an honest peer can cause abort nothing. */
+    /**
+     * Counts the message that caused {@code e} and closes the connection of {@code response}. This applies only to
+     * forged or malformed messages, which a correct peer never sends.
+     */
     private void reject(PeerTransport.Response response, WireException e) {
         if (e.kind() == WireException.Kind.FORGED || e.kind() == WireException.Kind.MALFORMED) {
             LongAdder count = rejections.get(e.proofFailure());
@@ -207,7 +213,7 @@ final class PeerSessions {
     void doubt(NodeId server, ClientSession timedOut) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
         synchronized (peer) {
-            peer.inDoubt |= peer.session == timedOut;
+            peer.hasTimedOut |= peer.session == timedOut;
         }
     }
 
@@ -223,7 +229,7 @@ final class PeerSessions {
         FetchException failure = null;
         boolean isPending = false;
         try {
-            hello = hello == null ? sayHello(server, waiting) : hello;
+            hello = hello == null ? startHandshake(server, waiting) : hello;
             opened = complete(server, hello, waiting, timeout);
             isPending = opened == null;
             return opened;
@@ -233,7 +239,7 @@ final class PeerSessions {
                 throw e;
             }
             failure = e;
-            return sessionBefore(server, peer, waiting.nanoTime(), e);
+            return fallBackToOldSession(server, peer, waiting.nanoTime(), e);
         } finally {
             if (isPending) {
                 synchronized (peer) {
@@ -256,7 +262,7 @@ final class PeerSessions {
         }
     }
 
-    private ClientSession sessionBefore(NodeId server, Peer peer, long now, FetchException notRenewed)
+    private ClientSession fallBackToOldSession(NodeId server, Peer peer, long now, FetchException notRenewed)
             throws FetchException {
         ClientSession before;
         synchronized (peer) {
@@ -280,7 +286,7 @@ final class PeerSessions {
     /** A handshake in flight, and the time at which it times out. */
     private record Hello(ClientHandshake handshake, PeerTransport.Response response, long deadlineNanos) {}
 
-    private Hello sayHello(NodeId server, CancellableWait waiting) throws FetchException, InterruptedException {
+    private Hello startHandshake(NodeId server, CancellableWait waiting) throws FetchException, InterruptedException {
         ClientHandshake handshake = new ClientHandshake(credentials, server, random);
         PeerTransport.Response response =
                 transport.send(server, Lane.SMALL, handshake.hello(), config.connectTimeout());
@@ -327,18 +333,21 @@ final class PeerSessions {
         /** The start time of the handshake that opened {@link #session}. */
         private long sessionNanos;
         /** True if a request in {@link #session} timed out. */
-        private boolean inDoubt;
+        private boolean hasTimedOut;
 
         /** The failure of the last handshake; null if it succeeded. */
         private @Nullable FetchException failure;
 
-        private boolean saidHello;
+        private boolean hasSentHello;
         private boolean awaitingResponse;
         private long helloNanos;
         /** The handshake in flight, while no worker is waiting for its response. */
         private @Nullable Hello unattended;
 
-        /** Completes when a worker ends the handshake, or leaves it unattended. Has only waiters, and no callbacks. */
+        /**
+         * Completes when a worker finishes the handshake or stops waiting for it. It is completed under the lock, so no
+         * callback may be attached.
+         */
         private CompletableFuture<Void> released = new CompletableFuture<>();
 
         private void release() {
@@ -357,7 +366,7 @@ final class PeerSessions {
             if (awaitingResponse) {
                 return Long.MAX_VALUE;
             }
-            long left = saidHello ? HELLO_INTERVAL_NANOS - (now - helloNanos) : 0;
+            long left = hasSentHello ? HELLO_INTERVAL_NANOS - (now - helloNanos) : 0;
             if (left > 0 && failure != null) {
                 throw failure;
             }
@@ -367,12 +376,12 @@ final class PeerSessions {
         /** Returns true if a handshake may start while the old session is still usable. */
         private boolean mayRenew(long now) {
             long pause = failure == null ? HELLO_INTERVAL_NANOS : RENEWAL_PAUSE.toNanos();
-            return !awaitingResponse && (!saidHello || now - helloNanos >= pause);
+            return !awaitingResponse && (!hasSentHello || now - helloNanos >= pause);
         }
 
         private void begin(long now) {
             awaitingResponse = true;
-            saidHello = true;
+            hasSentHello = true;
             helloNanos = now;
         }
 
@@ -383,7 +392,7 @@ final class PeerSessions {
             if (opened != null) {
                 session = opened;
                 sessionNanos = helloNanos;
-                inDoubt = false;
+                hasTimedOut = false;
             }
         }
     }

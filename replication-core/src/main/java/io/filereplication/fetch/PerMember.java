@@ -6,7 +6,10 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.function.Supplier;
 
-/** One value for each peer, created at its first use. Former members are dropped then, which bounds the map. Not thread-safe. */
+/**
+ * One value for each peer, created at its first use. Each new value also evicts those of former members, which bounds
+ * the map. Not thread-safe.
+ */
 final class PerMember<T> {
     private final Membership membership;
     private final Supplier<T> initial;

@@ -30,8 +30,8 @@ public final class ResumableFile {
     }
 
     /**
-     * Continues the running hash in {@code renamed}, which has the bytes of this file. If they cannot be the beginning of its entry, the result
-     * has hashed nothing, and needs {@link #resume}.
+     * Returns a resumable file for {@code renamed}, which has the same bytes as this file, and reuses the running hash.
+     * If the bytes do not fit the new entry, the hash starts empty, and the caller must call {@link #resume}.
      */
     public ResumableFile continuedIn(PartialFile renamed) {
         ResumableFile next = new ResumableFile(renamed);

@@ -5,11 +5,13 @@ import io.filereplication.NodeId;
 import io.filereplication.time.Ticker;
 
 /**
- * The policies that choose the members from which this node gets a file, so that the links of all members work.
+ * The policies that choose the members from which this node gets a file, so that the load is spread over the network
+ * links of all members.
  *
  * @param chain passes a new file from member to member
  * @param races finds the slow relays of the chain
- * @param leastBusy chooses where a worker catches up. A large file then comes from all members at once, in {@link Stripes}
+ * @param leastBusy chooses where a worker catches up. A large file then comes from all members at once, in
+ *     {@link Stripes}
  * @param probes performs the probes of the races
  */
 public record Routes(Chain chain, Races races, LeastBusy leastBusy, PeerProbe probes) {

@@ -13,7 +13,7 @@ import java.time.Duration;
  */
 public final class SilenceLimit {
     private static final int FACTOR = 3;
-    private static final long MEMORY = Duration.ofSeconds(30).toNanos();
+    private static final long MEASUREMENT_LIFETIME = Duration.ofSeconds(30).toNanos();
 
     private final long min;
     private final long max;
@@ -28,7 +28,7 @@ public final class SilenceLimit {
 
     /** Records a wait for a chunk, which has ended at {@code now}. */
     public synchronized void waited(long nanos, long now) {
-        if (nanos >= longestWait || now - longestWaitEnd >= MEMORY) {
+        if (nanos >= longestWait || now - longestWaitEnd >= MEASUREMENT_LIFETIME) {
             longestWait = nanos;
             longestWaitEnd = now;
         }
@@ -36,6 +36,6 @@ public final class SilenceLimit {
 
     /** The timeout. It can grow during a wait, when other responses get their chunks. */
     public synchronized long nanos(long now) {
-        return now - longestWaitEnd >= MEMORY ? min : Math.max(min, Math.min(max, FACTOR * longestWait));
+        return now - longestWaitEnd >= MEASUREMENT_LIFETIME ? min : Math.max(min, Math.min(max, FACTOR * longestWait));
     }
 }

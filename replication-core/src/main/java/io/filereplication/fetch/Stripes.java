@@ -22,27 +22,36 @@ public final class Stripes {
     private static final long MAX_PAUSE = 64 * SECOND;
     private static final int MAX_PEERS = 64;
     private static final int SPARE_CHUNKS = 8;
-    /** A smaller rest of a file is one request. */
+    /** A file with at most this many missing bytes is not striped, because one request fetches them. */
     private static final long MIN_BYTES = RangePlan.MAX_REQUEST_BYTES;
-    /** A range is taken back when an idle peer could have sent it this many times, but not before {@link #MIN_OVERDUE}. */
+    /**
+     * A late range is reassigned when an idle peer could have sent it this many times, but not before
+     * {@link #MIN_OVERDUE}.
+     */
     private static final int OVERDUE_FACTOR = 4;
 
     private static final long MIN_OVERDUE = SECOND / 2;
-    /** With each range that an idle peer does not get, it is assumed to be a little faster. So it is tried again some time. */
-    private static final double FORGIVENESS = 0.995;
+    /**
+     * At each assignment, the estimated time per byte of every idle peer is multiplied by this factor, so that a slow
+     * peer is eventually tried again.
+     */
+    private static final double IDLE_DECAY = 0.995;
 
     private static final class Share {
-        /** 0 until the first range has arrived. */
+        /** The peer's estimated transfer time per byte; 0 until its first range has arrived. */
         double nanosPerByte;
 
-        long owedBytes;
-        /** When the peer could begin with its oldest range. */
+        long outstandingBytes;
+        /** The time from which the peer could work on its oldest outstanding range. */
         long sinceNanos;
     }
 
     private final Map<NodeId, Share> shares = new LinkedHashMap<>();
-    /** When each peer that is left out gets another try, and its last pause. */
-    private final Map<NodeId, Long> returns = new LinkedHashMap<>();
+    /**
+     * The time at which each temporarily excluded peer is tried again. {@link #pauses} has the length of its last
+     * exclusion.
+     */
+    private final Map<NodeId, Long> retryTimes = new LinkedHashMap<>();
 
     private final Map<NodeId, Long> pauses = new HashMap<>();
     private final NodeId first;
@@ -74,12 +83,15 @@ public final class Stripes {
         sender = peer;
     }
 
-    /** Returns true if all peers but the first are left out for good. */
+    /** Returns true if all peers except the first are permanently excluded. */
     boolean hasOnlyFirst() {
-        return returns.isEmpty() && shares.size() == 1 && shares.containsKey(first);
+        return retryTimes.isEmpty() && shares.size() == 1 && shares.containsKey(first);
     }
 
-    /** Sets the window of a run. A wide one has at least a chunk for each peer, and some for uneven arrivals. */
+    /**
+     * Sets how many bytes may be requested ahead. A wide window has at least one chunk for each peer, plus spare chunks
+     * because ranges arrive unevenly.
+     */
     void setWindow(boolean isWide) {
         windowBytes = isWide
                 ? Math.max(3L * RangePlan.MAX_REQUEST_BYTES, (shares.size() + SPARE_CHUNKS) * CHUNK)
@@ -100,9 +112,9 @@ public final class Stripes {
     /** Returns the peer for the next range; null if none is left. */
     @Nullable
     NodeId assign(long bytes, long now) {
-        for (NodeId peer : List.copyOf(returns.keySet())) {
-            if (!shares.isEmpty() && now - returns.getOrDefault(peer, now) >= 0) {
-                returns.remove(peer);
+        for (NodeId peer : List.copyOf(retryTimes.keySet())) {
+            if (!shares.isEmpty() && now - retryTimes.getOrDefault(peer, now) >= 0) {
+                retryTimes.remove(peer);
                 shares.put(peer, new Share());
             }
         }
@@ -115,22 +127,22 @@ public final class Stripes {
         for (Map.Entry<NodeId, Share> each : shares.entrySet()) {
             Share share = each.getValue();
             double nanosPerByte = share.nanosPerByte > 0 ? share.nanosPerByte : fastest.orElse(1);
-            // The time that a peer has spent on its oldest range counts for it. Once the range is late, the time
-            // counts against it.
-            long spent = share.owedBytes > 0 && fastest.isPresent() ? now - share.sinceNanos : 0;
-            double nanos = share.owedBytes * nanosPerByte + Math.abs(bytes * nanosPerByte - spent);
+            // Estimates when the peer would finish. The time already spent on its oldest range lowers the estimate,
+            // until that range is overdue; from then on it raises the estimate.
+            long spent = share.outstandingBytes > 0 && fastest.isPresent() ? now - share.sinceNanos : 0;
+            double nanos = share.outstandingBytes * nanosPerByte + Math.abs(bytes * nanosPerByte - spent);
             if (nanos < earliest) {
                 earliest = nanos;
                 best = each;
             }
-            share.nanosPerByte *= share.owedBytes == 0 ? FORGIVENESS : 1;
+            share.nanosPerByte *= share.outstandingBytes == 0 ? IDLE_DECAY : 1;
         }
         if (best == null) {
             return null;
         }
         Share chosen = best.getValue();
-        chosen.sinceNanos = chosen.owedBytes == 0 ? now : chosen.sinceNanos;
-        chosen.owedBytes += bytes;
+        chosen.sinceNanos = chosen.outstandingBytes == 0 ? now : chosen.sinceNanos;
+        chosen.outstandingBytes += bytes;
         return best.getKey();
     }
 
@@ -145,22 +157,25 @@ public final class Stripes {
         double measured = (double) Math.max(1, now - share.sinceNanos) / bytes;
         // A mean over several ranges, because two ranges of one peer share its link and often end together.
         share.nanosPerByte = share.nanosPerByte == 0 ? measured : (3 * share.nanosPerByte + measured) / 4;
-        share.owedBytes -= bytes;
+        share.outstandingBytes -= bytes;
         share.sinceNanos = now;
     }
 
-    /** Returns true if the file waits so long for a range of {@code peer} that others should send all its ranges. */
+    /**
+     * Returns true if a range of {@code peer} is overdue, so that the caller must reassign all its ranges. The peer's
+     * speed estimate is then lowered.
+     */
     boolean takeBack(NodeId peer, long bytes, long now) {
         Share late = Objects.requireNonNull(shares.get(peer));
         long waited = now - late.sinceNanos;
         boolean isOverdue = waited >= MIN_OVERDUE
                 && shares.values().stream()
-                        .anyMatch(other -> other.owedBytes == 0
+                        .anyMatch(other -> other.outstandingBytes == 0
                                 && other.nanosPerByte > 0
                                 && waited >= OVERDUE_FACTOR * other.nanosPerByte * bytes);
         if (isOverdue) {
             late.nanosPerByte = Math.max(late.nanosPerByte, (double) OVERDUE_FACTOR * waited / bytes);
-            late.owedBytes = 0;
+            late.outstandingBytes = 0;
         }
         return isOverdue;
     }
@@ -169,7 +184,10 @@ public final class Stripes {
     enum Absence {
         /** The peer is busy, or has restarted. */
         BRIEF,
-        /** The peer was silent, which an overloaded machine is too. Each try of a hung peer delays the file. */
+        /**
+         * The peer timed out. It may only be overloaded, so it is tried again, but rarely, because each try of a hung
+         * peer delays the file.
+         */
         LONG,
         FINAL;
 
@@ -184,9 +202,10 @@ public final class Stripes {
     void leaveOut(NodeId peer, Absence absence, long now) {
         shares.remove(peer);
         if (absence != Absence.FINAL) {
-            long least = absence == Absence.BRIEF ? SECOND / 4 : FIRST_PAUSE;
-            returns.put(
-                    peer, now + pauses.merge(peer, least, (last, min) -> Math.max(min, Math.min(2 * last, MAX_PAUSE))));
+            long minPause = absence == Absence.BRIEF ? SECOND / 4 : FIRST_PAUSE;
+            retryTimes.put(
+                    peer,
+                    now + pauses.merge(peer, minPause, (last, min) -> Math.max(min, Math.min(2 * last, MAX_PAUSE))));
         }
     }
 }

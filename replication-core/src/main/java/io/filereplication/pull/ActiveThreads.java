@@ -61,10 +61,10 @@ final class ActiveThreads {
         Thread self = Thread.currentThread();
         boolean isLast = depths.computeIfPresent(self, (thread, depth) -> depth == 1 ? null : depth - 1) == null;
         if (closed) {
-            Thread.interrupted(); // ours; the thread's next task belongs to somebody else
-            CompletableFuture<Void> left = isLast ? awaited.remove(self) : null;
-            if (left != null) {
-                left.complete(null);
+            Thread.interrupted(); // clears the interrupt from close(), which must not affect the thread's next task
+            CompletableFuture<Void> exited = isLast ? awaited.remove(self) : null;
+            if (exited != null) {
+                exited.complete(null);
             }
         }
     }
@@ -72,7 +72,7 @@ final class ActiveThreads {
     /** Rejects further work, interrupts the running threads and waits for them, except for the calling thread. */
     void close(Duration timeout) {
         Thread self = Thread.currentThread();
-        CompletableFuture<Void> left;
+        CompletableFuture<Void> exited;
         synchronized (this) {
             closed = true;
             for (Thread thread : depths.keySet()) {
@@ -81,10 +81,10 @@ final class ActiveThreads {
                     awaited.putIfAbsent(thread, new CompletableFuture<>());
                 }
             }
-            left = CompletableFuture.allOf(awaited.values().toArray(CompletableFuture[]::new));
+            exited = CompletableFuture.allOf(awaited.values().toArray(CompletableFuture[]::new));
         }
         try {
-            if (!scheduler.await(left, timeout)) {
+            if (!scheduler.await(exited, timeout)) {
                 LOG.warn("{}: workers are still running {} after close", owner, timeout);
             }
         } catch (InterruptedException e) {

@@ -24,7 +24,10 @@ import org.slf4j.LoggerFactory;
 public final class Announcements {
     private static final Logger LOG = LoggerFactory.getLogger(Announcements.class);
 
-    /** A queued event. The calls for the single files of a switch are made from it on delivery, so they need no space in the queue. */
+    /**
+     * A queued event for {@code files} files. One event makes all per-file callbacks of a switch, so these need no
+     * queue entries of their own.
+     */
     private record Event(int files, Runnable calls) {}
 
     private final FileEvents events;
@@ -35,7 +38,7 @@ public final class Announcements {
     /** Number of files in dropped events that were not yet reported to the application. While this is above 0, new events are dropped too. */
     private long missed;
 
-    private boolean telling;
+    private boolean isDelivering;
     private volatile boolean closed;
     private boolean announcedReady;
 
@@ -47,7 +50,10 @@ public final class Announcements {
         this.log = log;
     }
 
-    /** Must be called in the order of the switches. */
+    /**
+     * Queues the events for the files that a switch has published or removed. Must be called in the order of the
+     * switches.
+     */
     public void switched(Switched effect) {
         if (events == FileEvents.NONE) {
             return;
@@ -57,7 +63,7 @@ public final class Announcements {
         Map<FilePath, FileEntry> replaced = effect.replaced();
         int files = published.size() + removed.size();
         if (files > 0) {
-            add(new Event(files, () -> tellSwitch(published, replaced, removed)));
+            add(new Event(files, () -> deliverSwitch(published, replaced, removed)));
         }
     }
 
@@ -65,7 +71,7 @@ public final class Announcements {
         return files.stream().filter(file -> !file.path().isHidden()).toList();
     }
 
-    private void tellSwitch(List<FileEntry> published, Map<FilePath, FileEntry> replaced, List<FileEntry> removed) {
+    private void deliverSwitch(List<FileEntry> published, Map<FilePath, FileEntry> replaced, List<FileEntry> removed) {
         removed.forEach(file -> call("onRemoved", file.version(), () -> events.onRemoved(file)));
         for (FileEntry file : published) {
             FileEntry before = replaced.get(file.path());
@@ -79,7 +85,7 @@ public final class Announcements {
         call("onSwitched", first.version(), () -> events.onSwitched(published, removed));
     }
 
-    /** Called by one serial task only. */
+    /** Logs a change of readiness, and queues its event. Must not be called concurrently. */
     public void readiness(boolean ready) {
         if (ready == announcedReady) {
             return;
@@ -95,10 +101,13 @@ public final class Announcements {
         }
     }
 
-    /** The last event may exceed the limit. Otherwise a large switch would be lost even for an application that keeps up. */
+    /**
+     * Queues the event, or drops it if the queue is full. The last accepted event may exceed the limit, because a very
+     * large change would otherwise be dropped even from an empty queue.
+     */
     private void add(Event event) {
         boolean isFirstMissed = false;
-        boolean isTold;
+        boolean wasDelivering;
         synchronized (this) {
             if (closed) {
                 return;
@@ -110,8 +119,8 @@ public final class Announcements {
                 waiting.add(event);
                 waitingFiles += event.files();
             }
-            isTold = telling;
-            telling = true;
+            wasDelivering = isDelivering;
+            isDelivering = true;
         }
         if (isFirstMissed) {
             log.warn(
@@ -119,17 +128,17 @@ public final class Announcements {
                     "the application's FileEvents are too slow: the events of {} files are waiting, and new events are dropped until these are delivered",
                     FileEvents.MOST_WAITING);
         }
-        if (!isTold) {
-            begin();
+        if (!wasDelivering) {
+            startDelivery();
         }
     }
 
-    private void begin() {
+    private void startDelivery() {
         try {
-            executor.execute(this::tell);
-        } catch (RejectedExecutionException | OutOfMemoryError e) { // mostly: no more threads
+            executor.execute(this::deliverAll);
+        } catch (RejectedExecutionException | OutOfMemoryError e) { // usually, no more threads can be created
             synchronized (this) {
-                telling = false;
+                isDelivering = false;
             }
             log.error(
                     LOG,
@@ -138,20 +147,23 @@ public final class Announcements {
         }
     }
 
-    private void tell() {
+    private void deliverAll() {
         for (Event event = next(); event != null; event = next()) {
             event.calls().run();
         }
     }
 
-    /** {@code about} names the subject of the call in the log. */
-    private void call(String method, Object about, Runnable callback) {
+    /**
+     * Runs a callback of the application and logs its failure. {@code subject} is the file or value that the log line
+     * names.
+     */
+    private void call(String method, Object subject, Runnable callback) {
         try {
             if (!closed) {
                 callback.run();
             }
-        } catch (Throwable e) { // also errors, for example of class loading
-            log.error(LOG, "the application's {} failed for {}", method, about, e);
+        } catch (Throwable e) { // includes errors such as NoClassDefFoundError
+            log.error(LOG, "the application's {} failed for {}", method, subject, e);
         }
     }
 
@@ -164,7 +176,7 @@ public final class Announcements {
             missed = 0;
             next = new Event(0, () -> call("onMissed", count, () -> events.onMissed(count)));
         }
-        telling = next != null;
+        isDelivering = next != null;
         return next;
     }
 

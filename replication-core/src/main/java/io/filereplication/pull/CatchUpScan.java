@@ -12,8 +12,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Drives the scan that the {@link ScanSchedule} calls for: has a worker run one step of a {@link ScanPass} at a time, and passes its findings to
- * {@link Pulls} and {@link RemovalQueue}. A scan occupies no thread while the queue is full. Only the {@link Owner} uses this class.
+ * Runs a scan when the {@link ScanSchedule} says that one is due. A worker runs one step of a {@link ScanPass} at a
+ * time, and this class passes the results to {@link Pulls} and {@link RemovalQueue}. A scan occupies no thread while
+ * the queue is full. Only the {@link Owner} uses this class.
  */
 final class CatchUpScan {
     private static final Logger LOG = LoggerFactory.getLogger(CatchUpScan.class);
@@ -28,7 +29,7 @@ final class CatchUpScan {
     private final RemovalQueue removals;
     private final Owner.Slot slot;
 
-    /** The running scan; null if there is none. The worker has it while the slot is busy. */
+    /** The running scan; null if there is none. While {@link #slot} is busy, only the worker may use it. */
     private @Nullable ScanPass pass;
     /** True before this process's writer session is open, and during a pause. */
     private boolean mustWait = true;
@@ -62,7 +63,8 @@ final class CatchUpScan {
             return;
         }
         boolean isWaiting = pass != null && !pass.canProceed(capacity());
-        // While no pull may start, only a new scan can find files to remove.
+        // A scan that waits for queue capacity cannot finish while pulling is stopped. It is abandoned, so that the
+        // next scan can still find files to remove.
         if (pass != null
                 && (schedule.due() == Due.RESTART || (schedule.due() == Due.SCAN && isWaiting && pulls.isStopped()))) {
             abandon();
@@ -80,7 +82,7 @@ final class CatchUpScan {
 
     private @Nullable Step nextStep() {
         if (pass == null && !parts.manifest().isSettled()) {
-            pause(); // only a settled manifest shows which files a snapshot has removed
+            pause(); // the files that a snapshot removes are known only after it has been loaded
             return null;
         }
         if (pass == null) {
@@ -91,7 +93,8 @@ final class CatchUpScan {
 
     private ScanPass begin() {
         readiness.scanBegan();
-        // A snapshot announces no deletes, so readiness would otherwise wait for the next attempt at deleted files.
+        // Ends the pulls of files that a snapshot has deleted. A snapshot sends no delete events, so these pulls would
+        // otherwise block readiness until their next attempt.
         paths().forEach(pulls::endOutdated);
         startedAtMillis = parts.wallClock().millis();
         scanned = 0;
@@ -104,16 +107,16 @@ final class CatchUpScan {
         return pulls.all().map(Pull::path).toList();
     }
 
-    /** On a worker. */
+    /** Runs one step of the scan on a worker, and posts its result to the owner. */
     private void run(@Nullable Step step) {
         if (step == null) {
             return;
         }
-        long begun = parts.nanoTime();
+        long startNanos = parts.nanoTime();
         Runnable event = this::onFailed;
         try {
             ScanPass.Found found = step.pass().step(step.capacity());
-            long took = parts.nanoTime() - begun;
+            long took = parts.nanoTime() - startNanos;
             event = () -> onFound(found, took);
         } catch (StorageException e) {
             parts.counters().storageFailure(LOG, "storage failure during a scan of the manifest; will retry", e);

@@ -97,7 +97,7 @@ final class Counters {
         transfers.remove(entry);
     }
 
-    /** Counts the end of a pull whose switch began at {@code begunNanos}. */
+    /** Counts a published file, and records its timings. {@code begunNanos} is the time at which publishing started. */
     void published(Pull pull, long begunNanos) {
         boolean isOwn = pull.entry.originNodeId().equals(config.selfNodeId());
         time(begunNanos, (timings, took) -> timings.published(pull.entry.sizeBytes(), took));
@@ -126,8 +126,8 @@ final class Counters {
         }
     }
 
-    private static void count(Map<PullNumber, Long> numbers, PullNumber number, boolean is) {
-        if (is) {
+    private static void count(Map<PullNumber, Long> numbers, PullNumber number, boolean condition) {
+        if (condition) {
             numbers.merge(number, 1L, Long::sum);
         }
     }

@@ -39,14 +39,15 @@ record Job(Purpose purpose, List<Item> items) {
     }
 
     /**
-     * The knowledge that one attempt passes to the next.
+     * The results that one attempt passes to the next.
      *
      * @param sentBadBytes peers that sent bad bytes of this version. They are tried last
      * @param withoutFile peers whose last response was that they do not have the file
      * @param isUnavailable true if every other member is among {@code withoutFile}
      * @param fromPeer true if a peer sent some of the bytes
-     * @param skipsPath true if the file at the path has other content or could not be read, so that the next try fetches from the peers. The
-     *     try after that checks the path again: the disk may have recovered, or an operator may have restored the only good copy
+     * @param skipsPath true if the file at the path has other content or could not be read, so that the next try
+     *     fetches from the peers. The try after that checks the path again: the disk may have recovered, or an operator
+     *     may have restored the only good copy
      */
     record Findings(
             Set<NodeId> sentBadBytes,
@@ -64,7 +65,7 @@ record Job(Purpose purpose, List<Item> items) {
     enum Verdict {
         /** The bytes are verified, complete and durable, but have no path yet. */
         KEPT,
-        /** The path has this content. */
+        /** The file is already at its path, with the right content. */
         HERE,
         /** The path has a file of unknown content, which must be hashed first. */
         UNKNOWN_CONTENT,
@@ -72,7 +73,10 @@ record Job(Purpose purpose, List<Item> items) {
         OTHER_CONTENT,
         /** The file at the path could not be hashed. */
         UNREADABLE,
-        /** Not tried: the first peer for this file differs from that of its job, and the file should not wait for a slow peer. */
+        /**
+         * The file was not fetched, because its preferred peer differs from that of the job. It is queued again, so
+         * that it does not wait for the job's peer, which may be slow.
+         */
         OTHER_PEER,
         /** No peer sent the file, or the disk failed. This counts as an attempt. */
         FAILED,

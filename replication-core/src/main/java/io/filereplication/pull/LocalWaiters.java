@@ -21,7 +21,10 @@ import org.jspecify.annotations.Nullable;
  * <p>The number of waiters is unbounded, because puts wait here too, and a committed put must not fail because of other waiters.
  */
 final class LocalWaiters {
-    /** {@code put} is null if the waiter goes on waiting after its version is gone. */
+    /**
+     * One waiting future. {@code put} is set if a put waits, which also stops waiting when its version is replaced or
+     * deleted. It is null for a reader.
+     */
     private record Waiter(Lsn atLeast, @Nullable FileEntry put, CompletableFuture<FileEntry> future) {}
 
     private final Executor executor;
@@ -38,7 +41,10 @@ final class LocalWaiters {
         return await(path, atLeast, null);
     }
 
-    /** The same for the version of {@code put}, which {@link #endOutdated} completes too. */
+    /**
+     * Completes when the version of {@code put} or a newer one is here, or when {@link #endOutdated} finds that the
+     * version will never arrive.
+     */
     CompletableFuture<FileEntry> await(FileEntry put) {
         return await(put.path(), put.contentLsn(), put);
     }
@@ -65,7 +71,10 @@ final class LocalWaiters {
         }
     }
 
-    /** Completes the puts of this path whose file will not come. */
+    /**
+     * Completes the waiting puts of this path whose version will never be published here, according to
+     * {@code willCome}.
+     */
     void endOutdated(FilePath path, Predicate<FileEntry> willCome) {
         for (Waiter waiter : waitersOf(path)) {
             if (waiter.put() != null && !willCome.test(waiter.put())) {

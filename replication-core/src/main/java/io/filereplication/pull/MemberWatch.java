@@ -18,9 +18,9 @@ final class MemberWatch {
         NONE,
         /** A timer will request a poll. */
         SCHEDULED,
-        /** Retry if the members differ. */
+        /** Read the members, and retry the waiting pulls if the members have changed. */
         POLL,
-        /** Retry in any case. */
+        /** A change was reported: read the members, and retry the waiting pulls even if the members are the same. */
         CHANGE
     }
 
@@ -61,7 +61,10 @@ final class MemberWatch {
         next = Check.CHANGE;
     }
 
-    /** A pull has found no peer. Polls while pulls wait, because a node that joins by a snapshot may learn its peers without an event. */
+    /**
+     * Schedules a poll of the members, after a pull has found no peer. Polling is needed because a node that joins
+     * through a snapshot may learn its peers without an event.
+     */
     void pollSoon() {
         if (next == Check.NONE && arePullsWaiting.getAsBoolean()) {
             next = Check.SCHEDULED;

@@ -14,7 +14,10 @@ enum Occasion {
     DAMAGE,
     /** A view or a reader needs the file, which may no longer be registered. */
     VIEW,
-    /** A peer or a reader needs or doubts a file that the journal lists. The file is hashed first, and is missing only if the hash is wrong. */
+    /**
+     * The journal lists the file, but a peer or a reader has requested its verification. The file is hashed first, and
+     * counts as missing only if the hash is wrong.
+     */
     DOUBT;
 
     /** Returns true if the other members should have the file already, because it is not new. */

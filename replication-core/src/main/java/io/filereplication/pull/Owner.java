@@ -13,10 +13,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The serial executor that owns the control state of one puller, and the way to the workers that do its I/O.
+ * The event loop of one puller: a serial executor that owns the control state, and hands I/O to worker threads.
  *
- * <p>An event only changes state. After each event, the owner runs one routine that starts whatever work the state now calls for, so no part wakes
- * another. An event never blocks: it may run on the thread that posts it, which may be the apply thread.
+ * <p>An event only changes state. After each event, the owner runs one routine that starts all work that is now
+ * possible, so the parts of the puller need not notify each other. An event never blocks: it may run on the thread that
+ * posts it, which may be the apply thread.
  */
 final class Owner {
     private static final Logger LOG = LoggerFactory.getLogger(Owner.class);
@@ -38,7 +39,7 @@ final class Owner {
         this.workers = new ActiveThreads(log + ": puller", scheduler);
     }
 
-    // Any thread.
+    // The following methods may be called on any thread.
 
     /** Runs the event after those that were posted before. Ignored after {@link #close}. */
     void post(Runnable event) {
@@ -103,7 +104,7 @@ final class Owner {
         workers.close(CLOSE_TIMEOUT);
     }
 
-    // Events only.
+    // The following methods may be called only from an event.
 
     /** Posts the event after {@code delay}. An event that is cancelled never runs, even if it is already due. */
     Scheduler.Cancellable after(Duration delay, Runnable event) {
@@ -135,12 +136,15 @@ final class Owner {
         return new Slot();
     }
 
-    /** A kind of work that has one worker at most. */
+    /** Runs at most one job at a time on a worker, for example the steps of a scan. */
     final class Slot {
         private boolean isBusy;
         private long jobs;
 
-        /** Starts the job unless the last one still runs. The end of a job is an event, so the caller gets to decide again. */
+        /**
+         * Starts the job, or does nothing if the previous job is still running. The end of a job is an event, after
+         * which the caller can try again.
+         */
         void start(ActiveThreads.Body job) {
             if (!isBusy) {
                 isBusy = true;

@@ -30,29 +30,32 @@ import org.jspecify.annotations.Nullable;
  *   c arrives first:  a and b go and c appears, in one step. Then change 2 begins.
  * </pre>
  *
- * <p>A change begins at once if it shares no path with an unfinished change. A file and a directory cannot have the same name, so {@code a}
- * and {@code a/x} count as the same path. Changes that are connected by shared paths form a group. A group remembers two states, however
- * many changes it has:
+ * <p>A change begins at once if it shares no path with an unfinished change. A file and a directory cannot have the
+ * same name, so {@code a} and {@code a/x} count as the same path. Changes that are connected by shared paths form a
+ * group. A group remembers two states, however many changes it has:
+ *
  * <ul>
- *   <li>The <em>begun</em> state stays, unless one of its files {@linkplain #skip does not come}. When its files are here, the paths switch to it in one step, even if the log has replaced
- *       some of them meanwhile. A path that is rewritten faster than its files arrive therefore does not starve. The remaining changes then
- *       become the begun state.
- *   <li>The <em>newest</em> state is the result of all changes of the group. If its files are here before those of the begun state, the
- *       paths switch to it directly.
+ *   <li>The <em>begun</em> state stays, unless one of its files {@linkplain #skip cannot be fetched}. When its files
+ *       are here, the paths switch to it in one step, even if the log has replaced some of them meanwhile. A path that
+ *       is rewritten faster than its files arrive therefore does not starve. The remaining changes then become the
+ *       begun state.
+ *   <li>The <em>newest</em> state is the result of all changes of the group. If its files are here before those of the
+ *       begun state, the paths switch to it directly.
  * </ul>
  *
- * <p>If a new change connects groups, the begun state of the oldest group stays, and the others wait with the newest state. So each change
- * waits only for finitely many steps: no begun state ever needs more files, and a group can only be joined to finitely many older ones.
+ * <p>If a new change connects groups, the begun state of the oldest group stays, and the others wait with the newest
+ * state. So each change waits only for finitely many steps: no begun state ever needs more files, and a group can only
+ * be joined to finitely many older ones.
  *
- * <p>A step may fail on the disk. The group is then suspended until {@link #retry}, and other groups continue. If the disk rejects one
- * path, the other paths wait too, because readers would take them for the complete change. A step that failed halfway is not undone,
- * because readers would see both states during the undo.
+ * <p>A step may fail on the disk. The group is then suspended until {@link #retry}, and other groups continue. If the
+ * disk rejects one path, the other paths wait too, because readers would take them for the complete change. A step that
+ * failed halfway is not undone, because readers would see both states during the undo.
  *
- * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The entire difference between the
- * manifest and the published files then counts as one change.
+ * <p>After a start or an installed snapshot, this node does not know which changes it has missed. The entire difference
+ * between the manifest and the published files then counts as one change.
  *
- * <p>Thread-safe, and not part of the {@link Owner}'s state: the store must know of a change as soon as the apply thread has returned. All methods
- * are short and work in memory.
+ * <p>Thread-safe, and not part of the {@link Owner}'s state: the store must know of a change as soon as the apply
+ * thread has returned. All methods are short and work in memory.
  */
 final class PendingChanges {
     /** A new state for some paths: each path gets a file or loses its file. */
@@ -60,7 +63,7 @@ final class PendingChanges {
         private final Map<FilePath, Optional<FileEntry>> paths = new LinkedHashMap<>();
         /** Paths whose file was not here at the last check. */
         private final Set<FilePath> missing = new LinkedHashSet<>();
-        /** The number of the last change in this state. */
+        /** The sequence number of the last change that this state includes. */
         private long number;
 
         State put(FileEntry entry) {
@@ -115,13 +118,13 @@ final class PendingChanges {
 
     /** Unfinished changes that are connected by shared paths. */
     private static final class ChangeGroup {
-        /** The number of the change that opened this group. Lower numbers are older. */
+        /** The sequence number of the first change of this group. Lower numbers are older. */
         long opened;
         /** The paths switch to this state next, unless a newer state is complete earlier. */
         State begun;
         /** The result of all changes of the group, applied in order. Has all paths of {@link #begun}. */
         final State newest = new State();
-        /** The number of the last change of each path. */
+        /** For each path, the sequence number of the last change that modifies it. */
         final Map<FilePath, Long> changed = new HashMap<>();
 
         ChangeGroup(State first) {
@@ -130,7 +133,7 @@ final class PendingChanges {
         }
     }
 
-    /** Values by path. */
+    /** A map from paths to values that can also look up the ancestors and descendants of a path. */
     private static final class ByPath<T> {
         final NavigableMap<FilePath, T> map = new TreeMap<>();
 
@@ -139,7 +142,7 @@ final class PendingChanges {
         }
 
         /** The values of these paths, and of the paths above and below them. */
-        Set<T> touching(Collection<FilePath> paths) {
+        Set<T> overlapping(Collection<FilePath> paths) {
             Set<T> found = new LinkedHashSet<>();
             for (FilePath path : map.isEmpty() ? List.<FilePath>of() : paths) {
                 for (FilePath above = path; above != null; above = above.parent()) {
@@ -175,10 +178,16 @@ final class PendingChanges {
     private @Nullable State buffered;
 
     private long comparisons;
-    /** The result of the last comparison, until its paths have changed. */
+    /**
+     * The changes that this node has missed, as found by the last comparison of the manifest with the files. Null once
+     * they are published.
+     */
     private @Nullable State missed;
 
-    /** A file is <em>here</em> if it is published or kept. The tests must not do I/O. */
+    /**
+     * Creates an instance without changes. A file counts as <em>here</em> if it is published or kept. The predicates
+     * must not do I/O.
+     */
     PendingChanges(Predicate<FileEntry> isPublished, Predicate<FileEntry> isKept) {
         this.isPublished = isPublished;
         this.isHere = isPublished.or(isKept);
@@ -189,13 +198,14 @@ final class PendingChanges {
         if (buffered != null) {
             buffered.add(change);
         } else if (!change.paths.isEmpty()) {
-            Set<ChangeGroup> connected = groups.touching(change.paths.keySet());
-            // The older file must not follow a delete, or a put of the content at the path, that next() has not seen.
+            Set<ChangeGroup> connected = groups.overlapping(change.paths.keySet());
+            // A single path may have a newer state that is already complete, but that next() has not seen: a delete, or
+            // a put of the published content. Advance to it now, so that an older version is not published afterwards.
             connected.stream()
                     .filter(group -> group.newest.paths.size() == 1)
                     .filter(group -> !isComplete(group.begun)
                             || group.newest.files().stream().allMatch(isPublished))
-                    .forEach(this::overtake);
+                    .forEach(this::advanceToNewest);
             change.number = ++lastNumber;
             ChangeGroup group = connected.isEmpty() ? new ChangeGroup(change) : join(connected);
             group.newest.add(change);
@@ -244,7 +254,10 @@ final class PendingChanges {
         return comparisons;
     }
 
-    /** Merges the groups into the largest one. The begun state of the oldest group stays, if possible of one that is not suspended. */
+    /**
+     * Merges the groups into the largest one. The merged group takes its next state from the oldest group that is not
+     * suspended, or from the oldest group if all are.
+     */
     private ChangeGroup join(Set<ChangeGroup> connected) {
         Comparator<ChangeGroup> byAge = Comparator.comparingLong(group -> group.opened);
         ChangeGroup oldest = Collections.min(connected, byAge);
@@ -283,7 +296,10 @@ final class PendingChanges {
         }
     }
 
-    /** Returns true if a switch may have work: a change must be checked, or single files wait. Nothing is published during a comparison. */
+    /**
+     * Returns true if there may be files to publish: a change must be checked, or single files are waiting. Always
+     * false while the manifest is compared with the files.
+     */
     synchronized boolean mayPublish(boolean areSingleFilesWaiting) {
         return buffered == null && (areSingleFilesWaiting || !toCheck.isEmpty());
     }
@@ -295,26 +311,35 @@ final class PendingChanges {
     synchronized @Nullable State next() {
         for (Iterator<ChangeGroup> each = toCheck.iterator(); each.hasNext(); each.remove()) {
             ChangeGroup group = each.next();
-            // The newest state goes first only if it has no further path, which the disk might reject.
+            // The newest state is preferred only if it has the same paths, because an additional path might fail on the
+            // disk.
             boolean prefersNewest = group.newest.paths.size() == group.begun.paths.size();
             if (!suspended.contains(group)
-                    && ((prefersNewest && overtake(group)) || isComplete(group.begun) || overtake(group))) {
+                    && ((prefersNewest && advanceToNewest(group))
+                            || isComplete(group.begun)
+                            || advanceToNewest(group))) {
                 return group.begun;
             }
         }
         return null;
     }
 
-    /** Begins the newest state instead of the begun one, if all its files are here. */
-    private boolean overtake(ChangeGroup group) {
-        boolean overtakes = group.begun.number != group.newest.number && isComplete(group.newest);
-        if (overtakes) {
+    /**
+     * Makes the group's newest state the next one to publish, if all its files are here. Returns true if the next state
+     * has changed.
+     */
+    private boolean advanceToNewest(ChangeGroup group) {
+        boolean canAdvance = group.begun.number != group.newest.number && isComplete(group.newest);
+        if (canAdvance) {
             group.begun = new State().add(group.newest);
         }
-        return overtakes;
+        return canAdvance;
     }
 
-    /** Begins the newest state and returns it, if only the begun one has this file. Returns null otherwise. */
+    /**
+     * Stops waiting for {@code entry} if a later change of its group has replaced or deleted it. The newest state then
+     * becomes the next one to publish, and is returned. Returns null otherwise.
+     */
     synchronized @Nullable State skip(FileEntry entry) {
         ChangeGroup group = groups.map.get(entry.path());
         if (group == null || !group.begun.has(entry) || group.newest.has(entry)) {
@@ -364,7 +389,7 @@ final class PendingChanges {
         return group.begun.files().stream().filter(file -> !isHere.test(file)).toList();
     }
 
-    /** Clears {@link #missed} if {@code state} includes that difference. */
+    /** Clears {@link #missed} if {@code state} includes the missed changes. */
     private void forgetMissed(State state) {
         if (missed != null
                 && state.paths.containsKey(missed.paths.keySet().iterator().next())) {
@@ -372,7 +397,10 @@ final class PendingChanges {
         }
     }
 
-    /** Records that this step failed on the disk. Its group is suspended, but still accepts later changes. Returns false if the step is forgotten. */
+    /**
+     * Records that this step failed on the disk. Its group is suspended, but still accepts later changes. Returns false
+     * if the step is no longer pending.
+     */
     synchronized boolean failed(State step) {
         ChangeGroup group = groupOf(step);
         if (group == null || group.begun != step) {
@@ -384,19 +412,21 @@ final class PendingChanges {
 
     /** Resumes the suspended groups, with their newest state if its files are here. A later change may have removed the obstacle. */
     synchronized void retry() {
-        suspended.forEach(this::overtake);
+        suspended.forEach(this::advanceToNewest);
         toCheck.addAll(suspended);
         suspended.clear();
     }
 
-    /** The group of a state that may be unfinished. */
+    /** Returns the group that has the paths of {@code state}, or null if they are in no unfinished change. */
     private @Nullable ChangeGroup groupOf(State state) {
         return state.paths.isEmpty()
                 ? null
                 : groups.map.get(state.paths.keySet().iterator().next());
     }
 
-    /** Returns true until these paths have changed. {@link #compare} forgets them. */
+    /**
+     * Returns true while {@code change} is the next state of its group to publish. Always false after {@link #compare}.
+     */
     synchronized boolean isUnfinished(State change) {
         ChangeGroup group = groupOf(change);
         return group != null && group.begun == change;
@@ -404,16 +434,16 @@ final class PendingChanges {
 
     /** Returns true if an unfinished change has this path, or a path above or below it. */
     synchronized boolean has(FilePath path) {
-        return buffered != null || !groups.touching(List.of(path)).isEmpty();
+        return buffered != null || !groups.overlapping(List.of(path)).isEmpty();
     }
 
-    /** Returns true if the begun or the newest state of the group gives this file to its path. */
+    /** Returns true if an unfinished change still needs this version, in the next or the newest state of its group. */
     synchronized boolean awaits(FileEntry entry) {
         ChangeGroup group = groups.map.get(entry.path());
         return group != null && (group.newest.has(entry) || group.begun.has(entry));
     }
 
-    /** The files that unfinished changes give to this path. */
+    /** Returns the versions of this path that unfinished changes still need. */
     synchronized List<FileEntry> awaited(FilePath path) {
         ChangeGroup group = groups.map.get(path);
         return group == null
@@ -425,8 +455,9 @@ final class PendingChanges {
     }
 
     /**
-     * Returns the file to {@link #skip} if {@code entry} finds no space: that entry if no other path changes with it, or the single replaced
-     * file behind which its change waits. Empty if a change of several paths has begun.
+     * Returns the version to {@link #skip} when {@code entry} does not fit on the disk. This is {@code entry} itself if
+     * no other path changes with it. Otherwise it is the file that its group would publish first, or empty if that step
+     * has several paths.
      */
     synchronized Optional<FileEntry> toSkipForSpace(FileEntry entry) {
         ChangeGroup group = groups.map.get(entry.path());
@@ -454,7 +485,10 @@ final class PendingChanges {
         return group.newest;
     }
 
-    /** Like {@link #giveUp(FilePath)}, for the result of a comparison. Returns null if its paths have already changed. */
+    /**
+     * Like {@link #giveUp(FilePath)}, for the missed changes that a comparison has found. Returns null if they are
+     * already published.
+     */
     synchronized @Nullable State giveUp(State difference) {
         return difference == missed
                 ? giveUp(difference.paths.keySet().iterator().next())

@@ -17,10 +17,16 @@ import org.jspecify.annotations.Nullable;
  */
 @Internal
 public final class PinnedFiles implements AutoCloseable {
-    /** Limits the work of one poll. The puller queues the files that are still registered without a poll. */
+    /**
+     * The maximum number of files that one call of {@link #fetchMissing} queues. The puller queues files that are still
+     * registered by itself.
+     */
     private static final int MAX_OFFERS = 1_000;
 
-    /** A node without peers counts no attempts, and would wait for ever for a version that it has lost. */
+    /**
+     * The limit on failed tries that do not count as attempts. Without it, a node that has no peers would wait forever
+     * for a version that it has lost.
+     */
     private static final int MAX_UNCOUNTED = 5;
 
     private final List<FileEntry> entries;
@@ -44,7 +50,10 @@ public final class PinnedFiles implements AutoCloseable {
         return missing.isEmpty() ? null : missing.get(0);
     }
 
-    /** A switch moves a file in either direction, so one check of each place could miss it. */
+    /**
+     * Returns true if the file is published or kept. It checks "published" twice, because a concurrent switch can move
+     * the file in either direction.
+     */
     private boolean isHere(FileEntry entry) {
         return files.isPublished(entry) || isKept(entry) || files.isPublished(entry);
     }
@@ -57,7 +66,8 @@ public final class PinnedFiles implements AutoCloseable {
     /**
      * Queues the files that {@link #firstMissing} has found missing.
      *
-     * @return false if the peers do not send a file that is no longer registered, so that only a later index can be completed
+     * @return false if the peers do not send a file that is no longer registered, so that the view can be built only at
+     *     a later log index
      */
     public boolean fetchMissing() {
         return parts.owner().call(() -> missing.stream().limit(MAX_OFFERS).allMatch(this::fetch));

@@ -21,7 +21,7 @@ final class Pins {
         views.add(files);
     }
 
-    @SuppressWarnings("ReferenceEquality") // two views may have equal files
+    @SuppressWarnings("ReferenceEquality") // removes by identity, because two views may have equal lists
     void remove(List<FileEntry> files) {
         views.removeIf(view -> view == files);
     }

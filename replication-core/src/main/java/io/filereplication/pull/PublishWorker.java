@@ -43,7 +43,10 @@ final class PublishWorker {
         return "cannot publish the file: " + failure.getMessage();
     }
 
-    /** Publishes files that wait for no other. The store checks the manifest again for each. Calls {@code report} once, whatever happens. */
+    /**
+     * Publishes files that are not part of a multi-file change. The store checks the manifest again for each. Calls
+     * {@code report} once, whatever happens.
+     */
     void publish(List<FileEntry> entries, Consumer<Result> report) {
         run(entries, List.of(), () -> files.publish(entries), report);
     }
@@ -60,18 +63,18 @@ final class PublishWorker {
     }
 
     private void run(List<FileEntry> entries, List<FilePath> deleted, Supplier<Changed> step, Consumer<Result> report) {
-        long begun = parts.nanoTime();
+        long startNanos = parts.nanoTime();
         Changed changed = new Changed(List.of(), List.of(), false);
         try {
             changed = step.get();
         } catch (RuntimeException e) {
             parts.log().error(LOG, "publishing files failed unexpectedly; will retry", e);
         } finally {
-            report.accept(result(entries, deleted, changed, begun));
+            report.accept(result(entries, deleted, changed, startNanos));
         }
     }
 
-    private Result result(List<FileEntry> entries, List<FilePath> deleted, Changed changed, long begun) {
+    private Result result(List<FileEntry> entries, List<FilePath> deleted, Changed changed, long startNanos) {
         Map<FileEntry, Outcome> outcomes = new LinkedHashMap<>();
         for (int i = 0; i < entries.size(); i++) {
             Outcome outcome = i < changed.files().size() ? changed.files().get(i) : NOT_BEGUN;
@@ -90,6 +93,6 @@ final class PublishWorker {
                 && outcomes.values().stream().allMatch(Outcome::isAtPath)
                 && (files.distrust() != null || deleted.stream().allMatch(path -> files.published(path) == null));
         return new Result(
-                outcomes, changed.removed().stream().map(PublishedFile::path).toList(), isComplete, begun);
+                outcomes, changed.removed().stream().map(PublishedFile::path).toList(), isComplete, startNanos);
     }
 }

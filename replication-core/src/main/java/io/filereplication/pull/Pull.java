@@ -7,7 +7,10 @@ import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
-/** One file on its way to this node: its state, and the facts that outlast a state. {@link Pulls} has the transitions, and only the {@link Owner} uses a pull. */
+/**
+ * The replication of one file to this node: its current state, and the data that is kept across states, such as its
+ * failures. {@link Pulls} has the transitions, and only the {@link Owner} uses a pull.
+ */
 final class Pull {
     sealed interface State {}
 
@@ -29,7 +32,10 @@ final class Pull {
         }
     }
 
-    /** A worker has the item. {@code memberChanges} is {@link MemberWatch#changes} at the start. */
+    /**
+     * A worker is processing the file. {@code memberChanges} is the value of {@link MemberWatch#changes} when the
+     * worker started.
+     */
     record Running(
             Job.Purpose purpose, Job.Item item, @Nullable Hold hold, long memberChanges) implements State {}
 
@@ -40,9 +46,9 @@ final class Pull {
     enum Stage implements State {
         /** The kept file waits for the other files of its change. */
         AWAITS_CHANGE,
-        /** The kept file waits for the next switch. */
+        /** The file is complete and durable, and waits to be renamed to its path. */
         AWAITS_SWITCH,
-        /** The {@link PublishWorker} has the file. */
+        /** The {@link PublishWorker} is renaming the file to its path. */
         PUBLISHING,
         /** The pull is being created. */
         NEW,
@@ -73,12 +79,12 @@ final class Pull {
     record Failures(int attempts, int uncounted, @Nullable String reason, boolean lacksSpace, boolean isBlocked) {
         static final Failures NONE = new Failures(0, 0, null, false, false);
 
-        Failures plusAttempt(String why) {
-            return new Failures(attempts + 1, 0, why, false, isBlocked);
+        Failures plusAttempt(String newReason) {
+            return new Failures(attempts + 1, 0, newReason, false, isBlocked);
         }
 
-        Failures plusUncounted(String why, boolean forSpace) {
-            return new Failures(attempts, uncounted + 1, why, forSpace, isBlocked);
+        Failures plusUncounted(String newReason, boolean forSpace) {
+            return new Failures(attempts, uncounted + 1, newReason, forSpace, isBlocked);
         }
 
         Failures blockedAfter(int maxAttempts) {
@@ -90,14 +96,17 @@ final class Pull {
         }
     }
 
-    /** Changes once, when the file of a hold is registered. So do the occasion and its time. */
+    /**
+     * The file to pull. This field and the next two change only when a file that is fetched for a hold request gets
+     * registered.
+     */
     FileEntry entry;
 
     Occasion occasion;
     long occasionNanos;
 
     State state = Stage.NEW;
-    /** Null while the file is only in doubt, or is not registered. */
+    /** Set once the file is known to be missing. Null while the file only awaits verification, or is not registered. */
     @Nullable
     Missing missing;
 
@@ -146,8 +155,9 @@ final class Pull {
     }
 
     /**
-     * Returns true if a fetch runs or has brought bytes. A kept file that needed no fetch counts only if its path has skipped a version already,
-     * because each unfinished change costs a switch of its own.
+     * Returns true if this pull should be finished even if a newer version replaces it: its fetch is running or has
+     * received bytes. A file that needed no fetch qualifies only if an older version of its path was already skipped,
+     * because finishing each version costs an extra switch.
      */
     boolean hasBegun() {
         boolean isFetched = findings.fromPeer() || (state instanceof Running && !verifies());

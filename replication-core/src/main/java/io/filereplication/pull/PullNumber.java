@@ -102,7 +102,7 @@ public enum PullNumber {
         return onlyGrows;
     }
 
-    /** One sentence without a full stop. */
+    /** The description of this statistic, as one sentence without a full stop. */
     public String meaning() {
         return meaning;
     }

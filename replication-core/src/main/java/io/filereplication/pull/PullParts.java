@@ -37,8 +37,9 @@ record PullParts(
     }
 
     /**
-     * A file does not count as published while a switch examines its path. If the switch then leaves the file there, no other event tells
-     * those who have asked meanwhile.
+     * Checks the pending change and the waiters of {@code path} again after a switch. A file does not count as
+     * published during a switch of its path, and if the switch leaves the file in place, no other event wakes those who
+     * started to wait meanwhile.
      */
     void afterSwitch(FilePath path) {
         changes.check(path);

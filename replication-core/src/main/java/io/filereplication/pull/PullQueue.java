@@ -17,8 +17,9 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which waiting pulls get the next worker. Each purpose has a line for small files and one for large files, with workers of its own, so
- * a put never waits for a catch-up, and small files never wait for large ones.
+ * Decides which waiting pulls get the next worker. Each purpose has a <em>line</em>, a separate queue, for small files
+ * and one for large files, with workers of its own, so a put never waits for a catch-up, and small files never wait for
+ * large ones.
  *
  * <pre>
  *   purpose  workers for small files  for large files
@@ -27,13 +28,16 @@ import org.jspecify.annotations.Nullable;
  *   VERIFY   one for both: a node that lost its journal must still have workers to fetch
  * </pre>
  *
- * <p>A priority for small files would starve large ones, and a lower limit for large files would leave a worker idle. Only the {@link Owner} uses
- * this class.
+ * <p>A priority for small files would starve large ones, and a lower limit for large files would leave a worker idle.
+ * Only the {@link Owner} uses this class.
  */
 final class PullQueue {
-    /** One batch is made durable while the next one arrives. */
+    /** Two workers hold small files, so that one batch is fsynced while the next one arrives. */
     static final int SMALL_HOLD_WORKERS = 2;
-    /** The least share of a worker. With fewer small files, dividing them among the workers costs more than it gains. */
+    /**
+     * The smallest batch into which waiting small files are divided among the workers. Smaller batches cost more than
+     * their parallelism gains.
+     */
     private static final int MIN_BATCH = 16;
 
     /** The pulls of one purpose and size class. */
@@ -42,7 +46,7 @@ final class PullQueue {
         private final boolean isSmall;
         private final NavigableMap<Long, Pull> byTurn = new TreeMap<>();
         private int workers;
-        /** The pulls that a registration has caused. */
+        /** The number of pulls in this line that fetch a newly registered file. */
         private int newFiles;
 
         private Line(Purpose purpose, boolean isSmall) {
@@ -58,7 +62,10 @@ final class PullQueue {
     private long firstTurn;
     private long lastTurn;
 
-    /** {@code newFileAllowance} is the number of new files, small and also large, that wait without counting in the {@link #depth}. */
+    /**
+     * Creates an empty queue. Up to {@code newFileAllowance} newly registered files of each size class do not count
+     * towards the {@link #depth}.
+     */
     PullQueue(int workers, int newFileAllowance) {
         this.workers = workers;
         this.newFileAllowance = newFileAllowance;
@@ -97,7 +104,7 @@ final class PullQueue {
         line.newFiles -= pull.occasion == Occasion.REGISTERED && line.purpose == Purpose.FETCH ? 1 : 0;
     }
 
-    /** The number of small or large files that {@link PullerConfig#queueSize()} limits. */
+    /** The number of queued small or large files that count against {@link PullerConfig#queueSize()}. */
     int depth(boolean isSmall) {
         Line toFetch = line(Purpose.FETCH, isSmall);
         return toFetch.byTurn.size()
@@ -105,7 +112,7 @@ final class PullQueue {
                 + line(Purpose.VERIFY, isSmall).byTurn.size();
     }
 
-    /** The small or large files that wait to be held, in order. The view changes with the queue. */
+    /** The queued small or large files of hold requests, in order. The result is a live view of the queue. */
     Collection<Pull> holds(boolean isSmall) {
         return line(Purpose.HOLD, isSmall).byTurn.values();
     }
@@ -134,14 +141,17 @@ final class PullQueue {
                 };
     }
 
-    /** Counts a worker until {@link #release}, and returns its pulls. They stay in the line until their state changes. */
+    /**
+     * Reserves a worker of this line until {@link #release}, and returns the pulls for that worker. They stay in the
+     * line until their state changes.
+     */
     List<Pull> take(Line line, long nowNanos) {
         line.workers++;
         Pull first = line.byTurn.firstEntry().getValue();
         if (line.purpose == Purpose.HOLD) {
-            // The backlog of a slow voter must not delay a quorum. Otherwise all members keep the order of the
-            // requests,
-            // so that a relay has begun a file when the next member needs it.
+            // Files that a put still waits for go first, so that the backlog of a slow voter does not delay a quorum.
+            // Apart from that, all members keep the order of the requests, so that a relay has started a file when the
+            // next member needs it.
             first = line.byTurn.values().stream()
                     .filter(pull -> Objects.requireNonNull(pull.hold()).isAwaited(nowNanos))
                     .findFirst()
@@ -155,8 +165,9 @@ final class PullQueue {
     }
 
     /**
-     * The next small files for the same peer. New ones may be relayed, so their batch is short. Members cut their batches differently, and a
-     * member whose batch began in the middle of a long batch of its relay would wait, and take the relay for slow.
+     * Returns the next batch of small files for one peer. Batches of new files are short, because they may be relayed.
+     * Batch boundaries differ between members, so a member might otherwise wait for the middle of its relay's long
+     * batch, and wrongly judge the relay slow.
      */
     private List<Pull> batch(Line line, Pull first) {
         int fairShare = Math.max(MIN_BATCH, (line.byTurn.size() + workers - 1) / workers);

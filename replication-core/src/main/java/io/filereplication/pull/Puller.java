@@ -77,7 +77,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     final PullParts parts;
     final Owner owner;
 
-    // Each of these uses only those above it.
+    // The parts of the puller. Each one depends only on those declared before it.
     private final Readiness readiness;
     private final ScanSchedule scans;
     private final RemovalQueue removals;
@@ -161,7 +161,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
             FileEvents events,
             Scheduler scheduler)
             throws StorageException {
-        AtomicReference<Puller> made = new AtomicReference<>();
+        AtomicReference<Puller> pullerReference = new AtomicReference<>();
         Closer resources = new Closer(root.toString());
         try {
             WorkerPool callbacks = new WorkerPool(config.selfNodeId() + "-callbacks");
@@ -171,23 +171,24 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                     .orElseThrow(() -> new IllegalArgumentException("group is missing"));
             CompletableFuture<Void> now = CompletableFuture.completedFuture(null);
             InstantSource clock = InstantSource.system();
-            // This puller promises no file to a peer and cannot write to the log, so it counts its own rounds.
+            // The store deletes old files only after a round has ended. This puller cannot end a round through the log,
+            // and holds no file for a peer, so a local counter is enough.
             AtomicLong round = new AtomicLong();
             LongFunction<CompletableFuture<?>> endRound = over -> now.thenRun(round::incrementAndGet);
-            var ofStore = new StoreHost(
+            var storeHost = new StoreHost(
                     group,
                     config.selfNodeId(),
                     manifest,
-                    StoreHost.Wanted.by(made::get),
+                    StoreHost.Wanted.by(pullerReference::get),
                     round::get,
                     endRound,
                     scheduler,
                     clock);
             var host = new PullerHost(now, events, callbacks.newExecutor("events", 1), scheduler, clock, new Random());
-            Store store = resources.add(Store.open(resources.add(LocalDisk.open(root)), ofStore, Store.MAX_PUTS));
+            Store store = resources.add(Store.open(resources.add(LocalDisk.open(root)), storeHost, Store.MAX_PUTS));
             Puller puller = new Puller(config, manifest, store, peers, host);
             puller.owned.add(resources);
-            made.set(puller);
+            pullerReference.set(puller);
             return puller;
         } catch (Throwable e) {
             resources.close();
@@ -195,7 +196,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }
     }
 
-    /** The owner runs this after each event. Each part starts the worker that its state calls for. */
+    /** Lets each part start a worker if it has work to do. The owner runs this after each event. */
     private void startWork() {
         readiness.startWork();
         removals.startWork(pulls::onRemoved);
@@ -210,11 +211,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * @throws IllegalStateException after {@link #close()}
      */
     public void start() {
-        Life was = life.compareAndExchange(Life.NEW, Life.STARTED);
-        if (was == Life.CLOSED) {
+        Life previous = life.compareAndExchange(Life.NEW, Life.STARTED);
+        if (previous == Life.CLOSED) {
             throw new IllegalStateException(this + " is closed and cannot be started again: create a new one");
         }
-        if (was == Life.NEW) {
+        if (previous == Life.NEW) {
             scrub.start();
             CompletableFuture<Void> unused = opened.thenRun(this::sessionOpened);
         }
@@ -258,7 +259,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         readiness.postChange(() -> {
             holds.onRegistered(entry);
             endOutdatedPuts(entry.path());
-            // The filter may decide otherwise now. A published file stays in either case.
+            // The new attributes may change the filter's decision. A file that is already published stays in either
+            // case.
             if (!files.isPublished(entry)) {
                 pulls.onRegistered(entry);
             }
@@ -272,21 +274,23 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     @Override
     public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes, List<FileEntry> overwritten) {
-        // A replaced version whose fetch has begun becomes an unfinished change, and this change queues behind it.
-        List<FileEntry> begun = overwritten.stream()
+        // A replaced version that is already being fetched is still published. It is added as a pending change ahead of
+        // this one.
+        List<FileEntry> beingFetched = overwritten.stream()
                 .filter(old -> pulls.hasBegun(old) && !changes.has(old.path()) && !isObsoleteRepair(old))
                 .toList();
-        begun.forEach(old -> changes.changed(new PendingChanges.State().put(old)));
+        beingFetched.forEach(old -> changes.changed(new PendingChanges.State().put(old)));
         // The store must know the old entries and the change before anything is removed or published.
         files.deregistered(
                 overwritten.isEmpty()
                         ? deletes
                         : Stream.concat(deletes.stream(), overwritten.stream()).toList(),
                 puts);
-        boolean removesNow = isPulling() && !follow(puts, deletes);
+        boolean removesNow = isPulling() && !trackChange(puts, deletes);
         readiness.postChange(() -> {
-            // The owner may have ended such a pull just before, because it saw the new entry in the manifest.
-            begun.stream().filter(old -> pulls.find(old) == null).forEach(pulls::onRegistered);
+            // Restarts the pulls of these replaced versions, which the owner may just have ended after seeing the new
+            // entry in the manifest.
+            beingFetched.stream().filter(old -> pulls.find(old) == null).forEach(pulls::onRegistered);
             for (FileEntry deleted : deletes) {
                 pulls.endOutdated(deleted.path());
                 endOutdatedPuts(deleted.path());
@@ -300,8 +304,11 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         });
     }
 
-    /** Returns true if these paths change in one step. A single path needs no such step, unless an unfinished change has it too. */
-    private boolean follow(List<FileEntry> puts, List<FileEntry> deletes) {
+    /**
+     * Adds the change to {@link PendingChanges} if it must be published atomically, and returns true in that case. A
+     * change of a single path is added only if an unfinished change has that path too.
+     */
+    private boolean trackChange(List<FileEntry> puts, List<FileEntry> deletes) {
         if (puts.size() + deletes.size() == 1) {
             FileEntry only = puts.isEmpty() ? deletes.get(0) : puts.get(0);
             if (!changes.has(only.path())) {
@@ -314,7 +321,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
             if (wants(put)) {
                 change.put(put);
             } else {
-                // This file will not be pulled, but its path still connects changes.
+                // This file will not be pulled, but its path is recorded, because changes that share a path depend on
+                // each other.
                 change.delete(put.path());
             }
         }
@@ -379,17 +387,20 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .toList();
     }
 
-    /** Returns true if the path has had {@code old} already, and this node has written its successor, which may be at the path by now. */
+    /**
+     * Returns true if the pull of {@code old} only repairs a published file, and this node has written the next
+     * version. Finishing the repair could overwrite that version, which may already be at the path.
+     */
     private boolean isObsoleteRepair(FileEntry old) {
-        PublishedFile shown = files.published(old.path());
+        PublishedFile published = files.published(old.path());
         FileEntry next = parts.manifest().get(old.path());
-        return shown != null
-                && shown.entry().hasContentOf(old)
+        return published != null
+                && published.entry().hasContentOf(old)
                 && next != null
                 && parts.selection().isOwn(next);
     }
 
-    // Requests.
+    // Requests from the application, readers and peers.
 
     /**
      * Starts a new scan of the manifest. Requests during a scan, or before the first one, are merged into one scan. Waiting files are
@@ -454,8 +465,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Queues the file of {@code entry} for hashing ahead of all other waiting files, because a peer or a reader wants or doubts it. If the
-     * queue is full, a later scan finds a file that is in doubt. A caller that only needs the file retries. Never blocks.
+     * Queues the file of {@code entry} for hashing ahead of all other waiting files, because a peer or a reader needs
+     * the file or suspects corruption. If the queue is full, a later scan finds a suspect file; a caller that only
+     * needs the file must retry. Never blocks.
      *
      * @return false if this node does not want the file
      */
@@ -490,18 +502,21 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         if (files.isPublished(entry)) {
             parts.waiters().arrived(entry);
         }
-        if (!willCome(entry)) {
+        if (!isStillExpected(entry)) {
             endOutdatedPuts(entry.path());
         }
         return future;
     }
 
     private void endOutdatedPuts(FilePath path) {
-        parts.waiters().endOutdated(path, this::willCome);
+        parts.waiters().endOutdated(path, this::isStillExpected);
     }
 
-    /** Reads the manifest for each put, because an entry that was read earlier may be older than the put. */
-    private boolean willCome(FileEntry put) {
+    /**
+     * Returns true if the version of {@code put} is still registered and wanted here. Reads the manifest for each put,
+     * because an entry that was read earlier may be older than the put.
+     */
+    private boolean isStillExpected(FileEntry put) {
         FileEntry now = manifest.get(put.path());
         return now != null && now.version().equals(put.version()) && wants(now);
     }
@@ -518,7 +533,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     @Internal
     public void hurry(FileEntry entry) {
         owner.post(() -> {
-            // A switch publishes a kept file, so this order cannot miss the bytes.
+            // "Kept" is checked before "published", so that a file that is published concurrently is not missed.
             if (isPulling() && !files.isPublishable(entry) && !files.isPublished(entry)) {
                 pulls.hurry(entry);
             }

@@ -61,7 +61,7 @@ public record PullerConfig(
         range("scrubBytesPerSecond", scrubBytesPerSecond, 0L, Long.MAX_VALUE);
     }
 
-    /** For programs of release 0.4.0. Others use {@link #defaults()}. */
+    /** Kept for compatibility with release 0.4.0. New code uses {@link #defaults()}. */
     public PullerConfig(
             NodeId selfNodeId,
             @Nullable GroupId group,
@@ -84,7 +84,7 @@ public record PullerConfig(
                 .scrubBytesPerSecond(scrubBytesPerSecond));
     }
 
-    /** For programs of release 0.4.0. Others use {@link #defaults()}. */
+    /** Kept for compatibility with release 0.4.0. New code uses {@link #defaults()}. */
     public PullerConfig(
             NodeId selfNodeId,
             @Nullable GroupId group,
@@ -149,8 +149,9 @@ public record PullerConfig(
     }
 
     /**
-     * How many small and how many large new files may wait beside the {@code queueSize}, in a group with a chain. A chain needs the order of the
-     * log on all members, which a scan does not keep. A waiting pull needs about 300 bytes.
+     * The number of newly registered files of each size class that may be queued in addition to {@code queueSize}, if
+     * the group relays files. Relaying needs all members to pull in log order, which is lost when files overflow the
+     * queue and a scan finds them. A queued pull needs about 300 bytes.
      */
     int newFileAllowance() {
         return 4 * waitingSize;

@@ -14,7 +14,8 @@ import org.jspecify.annotations.Nullable;
  * @param fetcher exchanges bytes with one peer, and reports the peer's health to the resolver
  * @param resolver the peers to fetch from, best first
  * @param membership the members. A file is unavailable if none of them has it
- * @param routes chooses relays and the members to catch up from, ahead of the resolver's peers. Null if the resolver alone decides, because it is a program's own
+ * @param routes chooses relays and the members to catch up from, ahead of the resolver's peers. Null if the application
+ *     supplies its own resolver, which then decides alone
  */
 @Internal
 public record PullerPeers(

@@ -35,7 +35,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The state machine that brings each file from the log to its path. This file has all transitions of a {@link Pull}, in the order of its way.
+ * The state machine that brings each file from the log to its path. This file has all transitions of a {@link Pull}, in
+ * the order in which they occur.
  *
  * <pre>
  *   1 registered --> Queued --2--> Running --3--> AWAITS_SWITCH --4--> PUBLISHING --> ENDED
@@ -45,26 +46,31 @@ import org.slf4j.LoggerFactory;
  *                      +--5-- AwaitsRetry <-------------------------------+
  * </pre>
  *
- * <p>A {@link PullWorker} fetches and keeps the files of a running pull, and tries one peer after another. Nobody reports that a peer has
- * died: its connection breaks, or it stays silent until a timeout. If all peers fail, the pull is retried for as long as its version is
- * needed, and continues its partial file. The {@link PublishWorker} renames kept files to their paths.
+ * <p>A {@link PullWorker} fetches and keeps the files of a running pull, and tries one peer after another. Nobody
+ * reports that a peer has died: its connection breaks, or it stays silent until a timeout. If all peers fail, the pull
+ * is retried for as long as its version is needed, and continues its partial file. The {@link PublishWorker} renames
+ * kept files to their paths.
  *
- * <p>A <em>kept</em> file is verified and fsynced, but has no path yet. A <em>hold</em> is another member's request to keep a file before its put is
- * committed. Most small files arrive as a hold, so their registration goes straight to AWAITS_SWITCH. A registration that finds
- * the hold still on its way takes over that pull. Either continues the bytes that {@link Prefetches} got while the client sent them.
+ * <p>A <em>kept</em> file is verified and fsynced, but has no path yet. A <em>hold</em> is another member's request to
+ * keep a file before its put is committed. Most small files arrive as a hold, so their registration goes straight to
+ * AWAITS_SWITCH. If the fetch for the hold is still running, the registration takes over that pull. Both kinds of pull
+ * resume from the bytes that {@link Prefetches} received during the upload.
  *
- * <p>A newer version takes over the pull's age and its place in the queue. If the fetch has begun, {@link PendingChanges} still needs the old version, so a
- * path that is rewritten often does not starve.
+ * <p>A newer version takes over the pull's age and its place in the queue. If the fetch has begun,
+ * {@link PendingChanges} still needs the old version, so a path that is rewritten often does not starve.
  *
- * <p>A running pull returns to Queued if it needs another peer or a hash first. A pull can end in any state, and a later result of its worker is then ignored. Memory is bounded: a file that does not fit into the queue is
+ * <p>A running pull returns to Queued if it needs another peer or a hash first. A pull can end in any state, and a
+ * later result of its worker is then ignored. Memory is bounded: a file that does not fit into the queue is
  * <em>deferred</em>, and a scan finds it again.
  *
- * <p>Only the {@link Owner} uses this class. The methods that say "on a worker" reach the state through it. An event may be older than the
- * manifest, so the manifest decides which version is wanted.
+ * <p>Only the {@link Owner} uses this class. The methods that say "on a worker" reach the state through it. An event
+ * may be older than the manifest, so the manifest decides which version is wanted.
  */
 final class Pulls {
     private static final Logger LOG = LoggerFactory.getLogger(Pulls.class);
-    /** The limit of each line of holds. Enough for the largest change. */
+    /**
+     * The maximum number of queued hold requests for small files, and also for large files. The largest change fits.
+     */
     static final int MAX_HOLDS = 16_384;
 
     private static final int MAX_FILES_PER_SWITCH = 1_000;
@@ -99,8 +105,8 @@ final class Pulls {
     private final Set<Lsn> begun = ConcurrentHashMap.newKeySet();
 
     final Owner.Slot publishing;
-    /** True from the start of a worker until it takes its job. */
-    private boolean isWorkerComing;
+    /** True from the time when a worker is scheduled until it takes its job from the queue. */
+    private boolean isWorkerScheduled;
 
     private boolean isChangeRetryScheduled;
     private Life life = Life.REPLAYING;
@@ -110,7 +116,7 @@ final class Pulls {
     private enum Life {
         /** The manifest may be older than the files. Nothing is queued, so the replay fetches no file that a later entry deletes. */
         REPLAYING,
-        /** This process's writer session is open. Pulls are queued, and wait. */
+        /** This process's writer session is open. Pulls are queued, but no fetch starts yet. */
         QUEUEING,
         /** The store has accepted the manifest. */
         PULLING
@@ -135,13 +141,13 @@ final class Pulls {
         this.publishing = owner.newSlot();
     }
 
-    // 1. A pull begins.
+    // Step 1: a pull is created.
 
     /** The log has registered {@code entry}, or a caller wants it. If the filter excludes the file, an older copy is removed. */
     void onRegistered(FileEntry entry) {
         PublishedFile file = files.published(entry.path());
         if (file != null && file.isOlderThan(entry)) {
-            files.attributesChanged(entry); // the same bytes were put again before they lost the path here
+            files.attributesChanged(entry); // the same content was put again before this node removed the file
         }
         boolean isNew = find(entry) == null;
         FileEntry wanted = endOutdated(entry.path());
@@ -152,10 +158,11 @@ final class Pulls {
         if (isExcluded) {
             removals.add(entry.path());
         }
-        if (isExcluded && !changes.awaits(entry)) { // a change may wait for it since before its attributes changed
+        if (isExcluded
+                && !changes.awaits(entry)) { // a change that started before the file was excluded may still need it
             counters.add(PullNumber.SKIPPED_UNWANTED);
         } else if (!isNeeded(entry, wanted)) {
-            counters.add(PullNumber.SUPERSEDED); // a later event has the newer version
+            counters.add(PullNumber.SUPERSEDED); // a later event will queue the newer version
         } else if (files.isPublished(entry)) {
             counters.add(parts.selection().isOwn(entry) ? PullNumber.SKIPPED_SELF : PullNumber.SKIPPED_LOCAL);
             endIdlePull(entry);
@@ -172,9 +179,9 @@ final class Pulls {
             return add(entry, occasion);
         }
         if (occasion == Occasion.DOUBT) {
-            recheck(entry.path(), null); // a reader may wait, and a newer version will do
+            recheck(entry.path(), null); // a reader may be waiting, and a newer version satisfies it too
         }
-        // Readiness waits for a path that a scan found without its file, whichever version comes.
+        // The version that the scan found missing was replaced. Readiness must wait for the new version instead.
         return occasion == Occasion.SCAN && wanted != null && !files.isPublished(wanted) && add(wanted, occasion);
     }
 
@@ -182,12 +189,12 @@ final class Pulls {
     private boolean add(FileEntry entry, Occasion occasion) {
         Pull pull = find(entry);
         if (pull != null) {
-            onRepeated(pull, occasion);
+            onDuplicate(pull, occasion);
             return false;
         }
         boolean isKept = occasion == Occasion.REGISTERED && files.isPublishable(entry);
         pull = isKept || occasion == Occasion.DOUBT ? null : takeOverHold(entry, occasion);
-        if (!isKept && !fits(entry, occasion, pull)) {
+        if (!isKept && !fitsInQueue(entry, occasion, pull)) {
             defer(entry, occasion);
             if (pull != null) {
                 end(pull, "the queue is full");
@@ -210,7 +217,7 @@ final class Pulls {
     }
 
     private Pull create(FileEntry entry, Occasion occasion) {
-        Pull pull = new Pull(entry, inPause(occasion), parts.nanoTime());
+        Pull pull = new Pull(entry, adjustForPause(occasion), parts.nanoTime());
         byPath.merge(
                 entry.path(),
                 List.of(pull),
@@ -218,16 +225,19 @@ final class Pulls {
         return pull;
     }
 
-    private Occasion inPause(Occasion occasion) {
+    private Occasion adjustForPause(Occasion occasion) {
         return isPaused && occasion == Occasion.REGISTERED ? Occasion.REGISTERED_IN_PAUSE : occasion;
     }
 
-    /** Gives a version to the pull that fetches this content for a hold, and returns that pull; null if there is none. */
+    /**
+     * Finds the pull that fetches this content for a hold request, and turns it into the pull of the registered
+     * {@code entry}. Returns null if there is none.
+     */
     private @Nullable Pull takeOverHold(FileEntry entry, Occasion occasion) {
         for (Pull pull : pullsOf(entry.path())) {
             if (!pull.hasVersion() && pull.entry.hasContentOf(entry)) {
                 pull.entry = entry;
-                pull.occasion = inPause(occasion);
+                pull.occasion = adjustForPause(occasion);
                 pull.occasionNanos = parts.nanoTime();
                 return pull;
             }
@@ -235,8 +245,12 @@ final class Pulls {
         return null;
     }
 
-    /** Scans and readers may fill the queue to twice its size. Former holds have their own allowance, so that they stay in the order of their chain. */
-    private boolean fits(FileEntry entry, Occasion occasion, @Nullable Pull formerHold) {
+    /**
+     * Returns true if the queue has capacity for the file. Scans and readers may fill the queue to twice its size.
+     * Pulls that started as hold requests have a higher limit, because deferring them would break the order in which
+     * the members relay files.
+     */
+    private boolean fitsInQueue(FileEntry entry, Occasion occasion, @Nullable Pull formerHold) {
         int depth = queue.depth(PullQueue.isSmall(entry));
         if (formerHold != null) {
             return formerHold.state instanceof Running || depth < config.queueSize() + MAX_HOLDS;
@@ -246,7 +260,7 @@ final class Pulls {
 
     private void defer(FileEntry entry, Occasion occasion) {
         if (occasion == Occasion.VIEW) {
-            return; // the view or the reader asks again
+            return; // the view or the reader will repeat its request
         }
         counters.add(PullNumber.DEFERRED);
         if (occasion != Occasion.DOUBT) {
@@ -255,13 +269,14 @@ final class Pulls {
         scans.soon(occasion == Occasion.DOUBT);
     }
 
-    private void onRepeated(Pull pull, Occasion occasion) {
+    private void onDuplicate(Pull pull, Occasion occasion) {
         if (occasion != Occasion.DOUBT) {
             markMissing(pull, occasion == Occasion.SCAN);
         } else if (pull.verifies() && pull.state instanceof Queued queued) {
             moveToHead(pull, queued);
         }
-        // An earlier version with the same content may have taken the kept file since this one was registered.
+        // The kept file is checked again, because publishing an earlier version with the same content may have consumed
+        // it.
         if (occasion == Occasion.REGISTERED && files.isPublishable(pull.entry)) {
             if (pull.awaitsFetch() && pull.hold() == null) {
                 onKept(pull);
@@ -271,7 +286,10 @@ final class Pulls {
         }
     }
 
-    /** Moves the pull of {@code entry} to the head of its line, because a reader waits. A pull that waits for a retry keeps its pause. */
+    /**
+     * Moves the pull of {@code entry} to the head of the queue, because a reader waits. A pull that waits for a retry
+     * keeps its pause.
+     */
     void hurry(FileEntry entry) {
         if (find(entry) == null) {
             offer(entry, Occasion.VIEW);
@@ -283,10 +301,11 @@ final class Pulls {
     }
 
     /**
-     * Lets a pull serve a hold request. That is the waiting pull of the registered file if there is one, because a put may bring the only good
-     * copy. If a running pull has the partial file, the requester must ask again.
+     * Queues a pull for a hold request. If a pull of the same registered content is waiting, it is reused, because the
+     * put may supply the only intact copy. If such a pull is running, the requester must repeat its request.
      *
-     * @return the hold, which has ended already if pulling is stopped or its line is full; null if a pull without a hold is running
+     * @return the hold, which has ended already if pulling is stopped or its line is full; null if a pull without a
+     *     hold is running
      */
     @Nullable
     Hold hold(FileEntry entry) {
@@ -316,31 +335,33 @@ final class Pulls {
         dropHolds(line -> line.size() + count > MAX_HOLDS, hold -> !hold.isAwaited(now));
     }
 
-    private void dropHolds(Predicate<Collection<Pull>> ofLine, Predicate<Hold> which) {
+    private void dropHolds(Predicate<Collection<Pull>> lineFilter, Predicate<Hold> holdFilter) {
         for (Collection<Pull> line : List.of(queue.holds(true), queue.holds(false))) {
-            for (Pull pull : ofLine.test(line) ? List.copyOf(line) : List.<Pull>of()) {
-                if (which.test(Objects.requireNonNull(pull.hold()))) {
+            for (Pull pull : lineFilter.test(line) ? List.copyOf(line) : List.<Pull>of()) {
+                if (holdFilter.test(Objects.requireNonNull(pull.hold()))) {
                     afterHold(pull, "its hold was dropped");
                 }
             }
         }
     }
 
-    // 2. A worker takes it.
+    // Step 2: a worker takes the pull.
 
     /** Starts the workers that have something to do. Runs after each event. */
     void startWork() {
-        // A hold starts at once, because the response says if it has. Another worker takes its job only when it
-        // runs, so that the files of a burst share a request, and the apply thread cuts no batch.
+        // The job of a hold is taken immediately, because the response reports whether its fetch has started. Other
+        // jobs are taken only when their worker runs, so that a burst of files forms one batch, and the apply thread
+        // does not build batches.
         for (PullQueue.Line line = queue.next(Purpose.HOLD); line != null; line = queue.next(Purpose.HOLD)) {
             Started started = take(line);
             owner.work(() -> run(started));
         }
-        if (!isWorkerComing && nextLine() != null) {
-            isWorkerComing = true;
+        if (!isWorkerScheduled && nextLine() != null) {
+            isWorkerScheduled = true;
             owner.work(() -> run(owner.call(this::takeNext)));
         }
-        // During the replay, a put can bring the bytes that a doubtful file waits for, but their entry may be outdated.
+        // Nothing is published during the log replay. A put can supply the bytes of a file that awaits repair, but the
+        // file's entry may still be outdated.
         if (life != Life.REPLAYING && !publishing.isBusy() && changes.mayPublish(!awaitingSwitch.isEmpty())) {
             publishing.start(this::publish);
         }
@@ -351,18 +372,24 @@ final class Pulls {
         }
     }
 
-    /** A paused node still hashes, because it must not serve a doubtful file. No fetch starts while too many kept files wait. */
+    /**
+     * Returns the line for the next worker, or null. Verification continues during a pause, because a suspect file
+     * cannot be served until it is hashed. No fetch starts while too many files wait to be published.
+     */
     private PullQueue.@Nullable Line nextLine() {
         PullQueue.Line toVerify = queue.next(Purpose.VERIFY);
         boolean mayFetch = !isStopped() && awaitingSwitch.size() < config.queueSize();
         return toVerify == null && mayFetch ? queue.next(Purpose.FETCH) : toVerify;
     }
 
-    /** A job, and the line whose worker it occupies; null if it runs on the thread of a request. */
+    /**
+     * A started job. {@code line} is the part of the queue whose worker it occupies, or null if the job runs on the
+     * thread of a hold request.
+     */
     record Started(Job job, PullQueue.@Nullable Line line) {}
 
     private @Nullable Started takeNext() {
-        isWorkerComing = false;
+        isWorkerScheduled = false;
         PullQueue.Line line = nextLine();
         return line == null ? null : take(line);
     }
@@ -370,7 +397,7 @@ final class Pulls {
     private Started take(PullQueue.Line line) {
         List<Pull> pulls = queue.take(line, parts.nanoTime());
         for (Pull pull : pulls) {
-            // A snapshot and a joined change can outdate a version without an event for its path.
+            // A snapshot, or the merging of pending changes, can make a version obsolete without an event for its path.
             if (pull.hasVersion() && !parts.isRegistered(pull.entry)) {
                 endOutdated(pull.path());
             }
@@ -378,7 +405,9 @@ final class Pulls {
         return new Started(start(line.purpose, pulls), line);
     }
 
-    /** Starts the waiting pulls of these holds outside their line. The caller passes the result to {@link #run}. */
+    /**
+     * Starts the pulls of these holds without waiting for a free worker. The caller passes the result to {@link #run}.
+     */
     Started takeAtOnce(List<Hold> holds) {
         List<Pull> pulls = holds.stream()
                 .distinct()
@@ -426,13 +455,14 @@ final class Pulls {
         }
     }
 
-    // 3. The worker reports.
+    // Step 3: the worker reports its result.
 
     private void onResult(Job.Result result) {
         Pull pull = runningWith(result.item());
         if (pull == null) {
             if (result.verdict() == Verdict.HERE) {
-                onArrived(result.item().entry()); // the store has adopted a file whose version is gone
+                onArrived(
+                        result.item().entry()); // the pull has ended, but the store has recorded the file as published
             }
             return;
         }
@@ -487,7 +517,9 @@ final class Pulls {
         }
     }
 
-    /** The pull of a hold ends here, unless its file was registered. */
+    /**
+     * Ends the pull after its hold request is finished. If the file is registered by now, the pull continues instead.
+     */
     private void afterHold(Pull pull, String reason) {
         if (!pull.hasVersion()) {
             end(pull, reason);
@@ -498,7 +530,10 @@ final class Pulls {
         }
     }
 
-    /** A kept file of the path has become publishable, or is in doubt or gone. A put, a hold or a hash may be the cause, so no pull needs to know. */
+    /**
+     * Updates the pulls of {@code path} after one of its kept files became publishable, became suspect, or was deleted.
+     * The store reports this, because a put, a hold request or a verification can cause it without any pull.
+     */
     void onKeptChanged(FilePath path) {
         changes.check(path);
         for (Pull pull : pullsOf(path)) {
@@ -519,9 +554,11 @@ final class Pulls {
         }
     }
 
-    // 4. The kept file gets its path.
+    // Step 4: the file is published at its path.
 
-    /** On a worker: publishes one change whose files are all here, and then the files that wait for no other. */
+    /**
+     * On a worker: publishes one change whose files are all here, and then the files that belong to no pending change.
+     */
     private void publish() {
         PendingChanges.State change = changes.next();
         if (change != null) {
@@ -533,15 +570,15 @@ final class Pulls {
         }
     }
 
-    /** The files of the next switch, each with another path. */
+    /** Takes the files to publish in the next switch, at most one for each path. */
     private List<FileEntry> takeKept() {
         Map<FilePath, FileEntry> taken = new LinkedHashMap<>();
         for (Pull pull : awaitingSwitch.stream()
                 .limit(changes.isComparing() ? 0 : MAX_FILES_PER_SWITCH)
                 .toList()) {
             if (changes.awaits(pull.entry)) {
-                onKept(pull); // a change began meanwhile
-                onKeptChanged(pull.path()); // its file may have become doubtful while it waited alone
+                onKept(pull); // the file has become part of a pending change meanwhile
+                onKeptChanged(pull.path()); // the file may have been reported as corrupt while it waited
             } else if (taken.putIfAbsent(pull.path(), pull.entry) == null) {
                 become(pull, Stage.PUBLISHING, "its switch begins");
             }
@@ -614,14 +651,18 @@ final class Pulls {
             end(pull, "published");
         }
         onArrived(entry);
-        // A doubt that arose during the switch was taken for a repetition of the pull that has just ended.
+        // A request to verify the file during the switch was ignored as a duplicate of the pull that has just ended, so
+        // it is repeated here.
         PublishedFile file = files.published(entry.path());
         if (file != null && file.isDoubted() && file.entry().hasContentOf(entry)) {
             offer(entry, Occasion.DOUBT);
         }
     }
 
-    /** No change has these paths any more. Their kept files go on alone, and versions that only the change needed are given up. */
+    /**
+     * Called when these paths no longer belong to a pending change. Their complete files are published individually,
+     * and the pulls of versions that only the change needed are ended.
+     */
     void onChangeEnded(Collection<FilePath> paths) {
         for (FilePath path : paths) {
             if (byPath.containsKey(path)) {
@@ -658,7 +699,10 @@ final class Pulls {
         recheck(path, null);
     }
 
-    /** The manifest may have changed while the disk did, and its event then saw the old file. {@code here} is the file that the path has now. */
+    /**
+     * Compares the path with the manifest again after a change on the disk, because a concurrent manifest event may
+     * have seen the old file. {@code here} is the file that is now at the path, or null.
+     */
     private void recheck(FilePath path, @Nullable FileEntry here) {
         FileEntry registered = parts.manifest().get(path);
         if (registered != null && (here == null || !registered.hasContentOf(here))) {
@@ -668,24 +712,25 @@ final class Pulls {
         }
     }
 
-    // 5. A try has failed.
+    // Step 5: a failed pull is retried.
 
     /** Counts an attempt, and retries with exponential backoff. When the attempts are used up, the retries go on with longer pauses. */
     private void retry(Pull pull, String reason) {
         markMissing(pull, false);
         pull.findings = pull.findings.skippingPath(false);
         pull.failures = pull.failures.plusAttempt(reason);
-        int late = pull.failures.attempts() - config.attempts();
-        if (late == 0) {
+        int extraAttempts = pull.failures.attempts() - config.attempts();
+        if (extraAttempts == 0) {
             counters.add(PullNumber.FAILED);
         }
-        // A kept file costs little to retry, and an operator who has removed the obstacle waits for it.
+        // A complete file whose path is blocked is retried more often: the retry is cheap, and an operator who has
+        // removed the obstacle expects the file soon.
         Duration longest = pull.failures.isBlocked() ? config.maxBackoff() : config.maxFailedBackoff();
         awaitRetry(
                 pull,
-                late < 0
+                extraAttempts < 0
                         ? parts.backoff(pull.failures.attempts() - 1)
-                        : parts.jitter().apply(new Backoff(config.maxBackoff(), longest).pause(late)));
+                        : parts.jitter().apply(new Backoff(config.maxBackoff(), longest).pause(extraAttempts)));
     }
 
     /** Retries without counting an attempt. */
@@ -716,7 +761,10 @@ final class Pulls {
         }
     }
 
-    /** Stops waiting for a version that does not come, if the log has replaced it. Newer versions might otherwise never be finished. */
+    /**
+     * Stops waiting for a version that cannot be fetched, if the log has replaced it. It could otherwise block the
+     * newer versions forever.
+     */
     private void skip(FileEntry entry) {
         PendingChanges.State newest = changes.skip(entry);
         if (newest != null) {
@@ -748,7 +796,7 @@ final class Pulls {
         }
     }
 
-    /** The pulls that pause because their files did not fit. */
+    /** The pulls that wait for a retry because the disk had too little free space. */
     List<Pull> awaitingSpace() {
         return awaitingRetry.stream().filter(pull -> pull.failures.lacksSpace()).toList();
     }
@@ -761,7 +809,7 @@ final class Pulls {
         members.onChanged();
     }
 
-    // 6. The file is no longer needed.
+    // Step 6: the file is no longer needed.
 
     /**
      * Ends the pulls of {@code path} whose versions neither the manifest nor a change or view needs.
@@ -778,26 +826,32 @@ final class Pulls {
                 Pull.State last = pull.state;
                 supersede(pull, "replaced, deleted or excluded");
                 if (pull.missing != null && wanted != null && !files.isPublished(wanted)) {
-                    succeed(pull, pull.missing, last, wanted);
+                    startSuccessor(pull, pull.missing, last, wanted);
                 }
             }
         }
         return wanted;
     }
 
-    /** The age, the place in the queue and the wait of readiness belong to the path, whichever version comes. */
-    private void succeed(Pull ended, Missing missing, Pull.State last, FileEntry wanted) {
+    /**
+     * Starts the pull of {@code wanted} in place of the ended pull of an older version. The new pull inherits its age
+     * and its position in the queue, and blocks readiness if the old one did.
+     */
+    private void startSuccessor(Pull ended, Missing missing, Pull.State last, FileEntry wanted) {
         PublishedFile file = files.published(ended.path());
         if (file != null && file.entry().contentLsn().isAfter(ended.entry.contentLsn())) {
-            return; // a later version has overtaken it
+            return; // a newer version is already published
         }
         var unused = add(wanted, missing.foundByScan() ? Occasion.SCAN : Occasion.REGISTERED);
         Pull next = find(wanted);
         if (next != null && next.missing != null) {
             next.missing = next.missing.after(missing);
             update(next);
-            if (last instanceof Queued was && next.state instanceof Queued now && now.canTakeTurnOf(was)) {
-                become(next, new Queued(now.purpose(), was.turn(), was.sinceNanos(), null, null), "it takes the turn");
+            if (last instanceof Queued previous && next.state instanceof Queued now && now.canTakeTurnOf(previous)) {
+                become(
+                        next,
+                        new Queued(now.purpose(), previous.turn(), previous.sinceNanos(), null, null),
+                        "it takes the turn");
             }
         }
     }
@@ -808,7 +862,10 @@ final class Pulls {
                 || parts.pins().has(entry);
     }
 
-    /** Ends the pull of a file that is at its path. A pull in flight finds that out itself. */
+    /**
+     * Ends the pull of a file that is already at its path. A pull in flight is left alone, because its worker will find
+     * the file.
+     */
     private void endIdlePull(FileEntry entry) {
         Pull pull = find(entry);
         if (pull != null && !pull.isInFlight() && pull.hold() == null) {
@@ -833,14 +890,17 @@ final class Pulls {
                         : all.stream().filter(other -> other != pull).toList());
     }
 
-    // Changes of state.
+    // State transitions of a pull.
 
     private void enqueue(Pull pull, Purpose purpose, long turn, String reason) {
         become(pull, new Queued(purpose, turn, parts.nanoTime(), null, null), reason);
     }
 
-    private void moveToHead(Pull pull, Queued was) {
-        become(pull, new Queued(was.purpose(), queue.head(), was.sinceNanos(), was.startsAt(), null), "it is awaited");
+    private void moveToHead(Pull pull, Queued previous) {
+        become(
+                pull,
+                new Queued(previous.purpose(), queue.head(), previous.sinceNanos(), previous.startsAt(), null),
+                "it is awaited");
     }
 
     /** Takes the pull out of the collection of its old state, and puts it into that of the new one. */
@@ -881,18 +941,22 @@ final class Pulls {
     }
 
     private void markMissing(Pull pull, boolean foundByScan) {
-        Missing was = pull.missing == null ? new Missing(parts.nanoTime(), false, false) : pull.missing;
-        pull.missing = new Missing(was.sinceNanos(), foundByScan || was.foundByScan(), was.isInherited());
+        Missing previous = pull.missing == null ? new Missing(parts.nanoTime(), false, false) : pull.missing;
+        pull.missing =
+                new Missing(previous.sinceNanos(), foundByScan || previous.foundByScan(), previous.isInherited());
         update(pull);
     }
 
-    /** Once the renames of a kept file have used up the attempts, this node is not ready until the pull ends. */
+    /**
+     * Marks the pull as blocked once all attempts to rename its file have failed. The node is then not ready until the
+     * pull ends.
+     */
     private void markBlocked(Pull pull) {
         pull.failures = pull.failures.blockedAfter(config.attempts());
         readiness.update(pull);
     }
 
-    // Start and pause.
+    // Starting and pausing the puller.
 
     void onSessionOpened() {
         life = Life.QUEUEING;
@@ -902,12 +966,12 @@ final class Pulls {
         life = Life.PULLING;
     }
 
-    /** Returns false if that changes nothing. */
+    /** Pauses or resumes pulling. Returns false if the puller was already in that state. */
     boolean setPaused(boolean now) {
-        boolean was = isPaused;
+        boolean previous = isPaused;
         isPaused = now;
         dropHolds(line -> now, hold -> true);
-        return was != now;
+        return previous != now;
     }
 
     // Queries.
@@ -927,7 +991,7 @@ final class Pulls {
         return queue.workers(Purpose.FETCH) == 0 && awaitingSwitch.isEmpty() && !publishing.isBusy();
     }
 
-    /** Completes after the next event that leaves the pulls at rest. */
+    /** Completes after the next event at whose end no registered file is being fetched or published. */
     CompletableFuture<Void> whenAtRest() {
         if (atRest.isDone() && !owner.isClosed()) {
             atRest = new CompletableFuture<>();
@@ -940,7 +1004,7 @@ final class Pulls {
         return (int) Math.ceil(Math.max(1, config.catchUpHighWater() * config.queueSize())) - queue.depth(isSmall);
     }
 
-    /** The pulls that have a version. */
+    /** Returns all pulls, except those that only serve a hold request for an unregistered file. */
     Stream<Pull> all() {
         return byPath.values().stream().flatMap(List::stream).filter(Pull::hasVersion);
     }
@@ -966,7 +1030,7 @@ final class Pulls {
         return null;
     }
 
-    @SuppressWarnings("ReferenceEquality") // an equal item may belong to an earlier try
+    @SuppressWarnings("ReferenceEquality") // compares by identity, because an earlier try may have an equal item
     private @Nullable Pull runningWith(Job.Item item) {
         for (Pull pull : pullsOf(item.entry().path())) {
             if (pull.state instanceof Running running && running.item() == item) {

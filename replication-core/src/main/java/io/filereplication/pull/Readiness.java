@@ -15,15 +15,17 @@ import java.util.concurrent.atomic.AtomicInteger;
 /**
  * Tracks whether this node has all the files that it should have. {@link Pulls} and the scan report missing files here.
  *
- * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the files that scans found
- * missing are here. The node is <em>ready</em> while it also follows the log and no path is blocked. A deferred version has no pull, so it
- * counts as missing until a scan that began later has finished.
+ * <p>This node has <em>caught up</em> when a scan that began after the last installed snapshot has finished, and the
+ * files that scans found missing are here. The node is <em>ready</em> while it also follows the log and no path is
+ * blocked. A deferred version has no pull, so it counts as missing until a scan that began later has finished.
  *
- * <p>Readiness does not wait for {@link #caughtUpIndex}. That index passes a missing file when a newer version replaces it, although the
- * path is still empty. It also stops at a file that no member has, which an operator can exclude from readiness.
+ * <p>Readiness does not wait for {@link #caughtUpIndex}. That index passes a missing file when a newer version replaces
+ * it, although the path is still empty. It also stops at a file that no member has, which an operator can exclude from
+ * readiness.
  *
- * <p>The {@link Owner} publishes a {@link Summary} after each event. A summary knows nothing of the manifest's events that still wait for the owner,
- * so readers also look at those. They read in the order manifest, waiting events, summary, which is the opposite of the order of the writes.
+ * <p>The {@link Owner} publishes a {@link Summary} after each event. A summary does not reflect the manifest events
+ * that are still queued for the owner, so readers check these too. They read in the order manifest, waiting events,
+ * summary, which is the opposite of the order of the writes.
  */
 final class Readiness {
     private static final long NONE = Long.MAX_VALUE;
@@ -64,14 +66,14 @@ final class Readiness {
     private final Owner.Slot announcing;
 
     private volatile Summary summary = new Summary(false, false, false, NONE, -1, -1);
-    /** For each change that waits for the owner, the applied index before that change. */
+    /** For each change that the owner has not processed yet, the applied index before that change. */
     private final Queue<Long> waitingChanges = new ConcurrentLinkedQueue<>();
-    /** The number of installed snapshots that wait for the owner. */
+    /** The number of installed snapshots that the owner has not processed yet. */
     private final AtomicInteger waitingSnapshots = new AtomicInteger();
 
     private volatile boolean followsLog = true;
 
-    // Only the owner uses the rest.
+    // Only the owner uses the following fields.
 
     /** The versions of the pulls whose files are missing. */
     private final TreeSet<Lsn> missing = new TreeSet<>();
@@ -106,7 +108,7 @@ final class Readiness {
         this.announcing = parts.owner().newSlot();
     }
 
-    // Any thread.
+    // The following methods may be called on any thread.
 
     boolean isReady() {
         return followsLog && waitingSnapshots.get() == 0 && summary.ready();
@@ -146,7 +148,10 @@ final class Readiness {
         }
     }
 
-    /** Posts the event of an installed snapshot. From now on, this node has not caught up, and its index is the one that the last scan made certain. */
+    /**
+     * Posts the event of an installed snapshot. The node immediately stops counting as caught up, and
+     * {@link #caughtUpIndex} is limited to the index that the last scan confirmed.
+     */
     void postSnapshot(Runnable event) {
         waitingSnapshots.incrementAndGet();
         post(
@@ -168,21 +173,25 @@ final class Readiness {
         });
     }
 
-    // The owner.
+    // The following methods run on the owner.
 
-    /** Takes the facts of a pull after each change, for the last time when the pull has ended. */
+    /**
+     * Updates the sets of missing, awaited and blocked files from {@code pull}. Called after each change of the pull,
+     * including its end.
+     */
     void update(Pull pull) {
         boolean isAlive = pull.state != Pull.Stage.ENDED;
-        boolean counts = !pull.findings.isUnavailable() || parts.config().unavailableBlocksReadiness();
+        boolean blocksReadiness =
+                !pull.findings.isUnavailable() || parts.config().unavailableBlocksReadiness();
         if (pull.missing != null) {
             include(missing, pull.entry.contentLsn(), isAlive);
-            include(awaited, pull, isAlive && pull.isFoundByScan() && counts);
+            include(awaited, pull, isAlive && pull.isFoundByScan() && blocksReadiness);
             include(blocked, pull, isAlive && pull.failures.isBlocked());
         }
     }
 
-    private static <T> void include(Set<T> set, T element, boolean is) {
-        if (is) {
+    private static <T> void include(Set<T> set, T element, boolean isMember) {
+        if (isMember) {
             set.add(element);
         } else if (!set.isEmpty()) {
             set.remove(element);
@@ -222,7 +231,7 @@ final class Readiness {
         publish();
     }
 
-    /** The index up to which the owner knows the changes of the log. */
+    /** The log index up to which the owner has processed all changes. */
     private long seenIndex() {
         long applied = manifest.appliedIndex();
         if (!manifest.isSettled() || waitingSnapshots.get() > 0) {
@@ -250,7 +259,10 @@ final class Readiness {
         summary = new Summary(completed, caughtUp, ready, firstMissing(), frozen, mixedUpTo);
     }
 
-    /** Publishes the summary, and has a worker tell the application of a change. Runs after each event. */
+    /**
+     * Publishes the summary, and has a worker notify the application if the readiness has changed. Runs after each
+     * event.
+     */
     void startWork() {
         publish();
         boolean ready = summary.ready();

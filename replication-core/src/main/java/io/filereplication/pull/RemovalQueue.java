@@ -21,7 +21,7 @@ final class RemovalQueue {
     /** The largest number of waiting paths. The next scan finds the rest. */
     static final int MAX_WAITING = 65_536;
 
-    private static final int AT_A_TIME = 1_000;
+    private static final int BATCH_SIZE = 1_000;
     private static final Duration UNSETTLED_PAUSE = Duration.ofSeconds(1);
 
     private final PullParts parts;
@@ -53,12 +53,12 @@ final class RemovalQueue {
     }
 
     private List<FilePath> take() {
-        List<FilePath> taken = waiting.stream().limit(AT_A_TIME).toList();
+        List<FilePath> taken = waiting.stream().limit(BATCH_SIZE).toList();
         taken.forEach(waiting::remove);
         return taken;
     }
 
-    /** On a worker. */
+    /** Removes the files on a worker, and posts the results to the owner. */
     private void remove(List<FilePath> paths, Consumer<FilePath> onRemoved) throws InterruptedException {
         try {
             List<Removal> removals = parts.files().remove(paths);

@@ -41,7 +41,7 @@ final class ScanPass {
         FINDING_MISSING
     }
 
-    /** The numbers of missing files that the queue takes now. */
+    /** The numbers of small and of large files that the queue can accept now. */
     record Capacity(int small, int large) {}
 
     /** The result of a step. */
@@ -49,18 +49,24 @@ final class ScanPass {
 
     record Nothing() implements Found {}
 
-    /** The store has compared its history with the manifest's, so files may be published. */
+    /** The store has checked if its files belong to the manifest's Raft log, so publishing may start. */
     record StoreOpened() implements Found {}
 
     /** A change is being applied. Repeat the step after a pause. */
     record MidChange() implements Found {}
 
-    /** {@link PendingChanges} has the difference as one change. Null if the files appear one by one. */
+    /**
+     * The comparison is finished, and {@code difference} was passed to {@link PendingChanges} as one change. It is null
+     * if the files are published one by one.
+     */
     record Compared(@Nullable State difference) implements Found {}
 
     record Superfluous(List<FilePath> paths) implements Found {}
 
-    /** Wanted entries of the manifest. {@code here} has only those that were checked on the disk. */
+    /**
+     * The result of checking one page of the manifest. {@code here} lists only the files whose presence was confirmed
+     * on the disk.
+     */
     record Entries(int scanned, List<FileEntry> missing, List<FileEntry> here, boolean isLast) implements Found {}
 
     private final ManifestView manifest;
@@ -113,8 +119,8 @@ final class ScanPass {
             case FINDING_MISSING -> {
                 List<FileEntry> missing = new ArrayList<>();
                 List<FileEntry> here = new ArrayList<>();
-                int scanned =
-                        small.onePage(capacity.small(), missing, here) + large.onePage(capacity.large(), missing, here);
+                int scanned = small.scanPage(capacity.small(), missing, here)
+                        + large.scanPage(capacity.large(), missing, here);
                 yield new Entries(scanned, missing, here, small.isDone && large.isDone);
             }
         };
@@ -144,9 +150,11 @@ final class ScanPass {
     }
 
     /**
-     * Moves the cursor over the page. Returns the paths where the manifest has no file, or another one that this node does not want.
+     * Advances the cursor over the page, and returns the paths to remove: those that are not registered, or whose
+     * registered content differs and is excluded by the filter.
      *
-     * @param withDoubted true if a doubtful file counts as another one, because no pull would repair it
+     * @param withDoubted true to also remove excluded files that are suspected of damage, because no pull would repair
+     *     them
      */
     private List<FilePath> superfluous(List<PublishedFile> page, boolean withDoubted) {
         List<FilePath> paths = new ArrayList<>();
@@ -157,7 +165,7 @@ final class ScanPass {
             if (registered == null || (!isSame && !selection.wants(registered))) {
                 paths.add(file.path());
             } else if (file.hasOlderAttributesThan(registered)) {
-                files.attributesChanged(registered); // a snapshot announces no single change
+                files.attributesChanged(registered); // a snapshot sends no events for changed attributes
             }
             cursor = file.path();
         }
@@ -204,7 +212,7 @@ final class ScanPass {
         private final boolean isSmall;
         private @Nullable FilePath last;
         private boolean isDone;
-        /** True if the next entry is of this kind and found no capacity. */
+        /** True if this search has stopped at an entry because the queue for its size class was full. */
         private boolean isWaiting;
 
         Search(boolean isSmall) {
@@ -216,7 +224,7 @@ final class ScanPass {
         }
 
         /** Checks one page of the manifest, or less if {@code capacity} files are missing. Returns the number of entries that it checked. */
-        int onePage(int capacity, List<FileEntry> missing, List<FileEntry> here) {
+        int scanPage(int capacity, List<FileEntry> missing, List<FileEntry> here) {
             if (!canProceed(capacity)) {
                 return 0;
             }

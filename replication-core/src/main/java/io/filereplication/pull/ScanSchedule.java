@@ -14,12 +14,15 @@ import org.jspecify.annotations.Nullable;
  * published file, while the workers have nothing to do.
  */
 final class ScanSchedule {
-    /** Each constant includes the earlier ones. */
+    /** The kind of scan that is due. A later constant takes precedence over an earlier one. */
     enum Due {
         NOTHING,
         /** A scan is due when the running one has finished. */
         SCAN,
-        /** The manifest was replaced. The running scan might never end: it may wait for disk space that only the removals of the new scan free. */
+        /**
+         * The manifest was replaced, so the running scan is abandoned for a new one. The running scan might wait
+         * forever for disk space that only the new scan can free.
+         */
         RESTART
     }
 
@@ -27,14 +30,16 @@ final class ScanSchedule {
     private final Owner owner;
 
     private Due due = Due.NOTHING;
-    /** True if the next scan has another reason than deferred files, or follows a scan that did not finish. */
+    /**
+     * True if the next scan must stat the published files. False if it only looks for files that overflowed the queue.
+     */
     private boolean checksDisk;
     /** True if a file was deferred and no scan has begun since. */
     private boolean hasDeferred;
     /** The running time of the last scan; null while a scan runs. */
-    private @Nullable Duration rest = Duration.ZERO;
+    private @Nullable Duration lastScanTime = Duration.ZERO;
 
-    private Scheduler.@Nullable Cancellable soon;
+    private Scheduler.@Nullable Cancellable overflowTimer;
     private boolean isRepeatScheduled;
     private int repeats;
 
@@ -76,8 +81,8 @@ final class ScanSchedule {
     void soon(boolean withDisk) {
         checksDisk |= withDisk;
         hasDeferred = true;
-        if (rest != null && soon == null) {
-            soon = owner.after(Collections.max(List.of(rest, parts.backoff(0))), this::request);
+        if (lastScanTime != null && overflowTimer == null) {
+            overflowTimer = owner.after(Collections.max(List.of(lastScanTime, parts.backoff(0))), this::request);
         }
     }
 
@@ -98,17 +103,17 @@ final class ScanSchedule {
         due = Due.NOTHING;
         checksDisk = false;
         hasDeferred = false;
-        rest = null;
-        if (soon != null) {
-            soon.cancel();
-            soon = null;
+        lastScanTime = null;
+        if (overflowTimer != null) {
+            overflowTimer.cancel();
+            overflowTimer = null;
         }
         return withDisk;
     }
 
     /** {@code isComplete} is true if nothing was deferred during the scan. */
     void onFinished(Duration took, boolean isComplete) {
-        rest = took;
+        lastScanTime = took;
         repeats = isComplete ? 0 : repeats;
         if (hasDeferred) {
             soon(false);

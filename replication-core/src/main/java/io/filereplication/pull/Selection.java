@@ -13,7 +13,8 @@ record Selection(PullerConfig config, NodeLog log) {
     /** Returns true if the filter wants the file, this node wrote it, or it is hidden. */
     boolean wants(FileEntry entry) {
         try {
-            // A file that this node wrote may be the only copy, and its put completes when the file is published.
+            // This node's own files bypass the filter: such a file may be the only copy, and its put completes only
+            // when it is published here.
             return isOwn(entry) || entry.path().isHidden() || config.filter().wants(entry.path(), entry.attributes());
         } catch (Throwable e) { // an error would end the apply thread, and the server with it
             log.error(LOG, "the filter failed for {}, so this node pulls the file", entry.version(), e);
@@ -21,7 +22,10 @@ record Selection(PullerConfig config, NodeLog log) {
         }
     }
 
-    /** Returns false if a filter may need attributes that an upload gets only at its end. */
+    /**
+     * Returns true if the filter can be applied to an unfinished upload. It cannot if the upload has no attributes yet,
+     * because they may be set at its end.
+     */
     boolean canJudge(FileEntry upload) {
         return config.filter().equals(ReplicationFilter.ALL)
                 || upload.path().isHidden()

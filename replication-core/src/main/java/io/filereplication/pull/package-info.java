@@ -1,8 +1,9 @@
 /**
  * The puller replicates each registered file to this node's disk and publishes it. It retries until that succeeds.
  *
- * <p><b>Begin with {@code Pulls}</b>, the state machine that has the whole way of a file. {@code PullWorker} and {@code PullAttempt} get the bytes
- * from {@code fetch} and pass them to {@code store}, and {@code PublishWorker} has the store rename them.
+ * <p><b>Begin with {@code Pulls}</b>, the state machine that takes each file from its registration to its path.
+ * {@code PullWorker} and {@code PullAttempt} get the bytes from {@code fetch} and pass them to {@code store}, and
+ * {@code PublishWorker} has the store rename them.
  *
  * <pre>
  *   any thread       Puller, HoldRequests, PinnedFiles           post events
@@ -12,12 +13,12 @@
  *                    PublishWorker, ScanPass, Scrub
  * </pre>
  *
- * <p>Only state that another thread needs at once lies outside the owner: {@code PendingChanges}, which decides which files appear together,
- * {@code Pins}, {@code LocalWaiters} and the counters.
+ * <p>Only state that another thread needs at once lies outside the owner: {@code PendingChanges}, which decides which
+ * files appear together, {@code Pins}, {@code LocalWaiters} and the counters.
  *
- * <p><b>Invariant:</b> the manifest is the truth, and the disk is a cache of it. A scan rediscovers everything that was dropped from
- * memory. The store checks the manifest again before it publishes or removes a single file. For paths that change together, {@code
- * PendingChanges} decides.
+ * <p><b>Invariant:</b> the manifest is the truth, and the disk is a cache of it. A scan rediscovers everything that was
+ * dropped from memory. The store checks the manifest again before it publishes or removes a single file. For paths that
+ * change together, {@code PendingChanges} decides.
  */
 @org.jspecify.annotations.NullMarked
 package io.filereplication.pull;
