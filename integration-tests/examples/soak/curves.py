@@ -45,7 +45,7 @@ def growing_columns(rows):
             second, third = (median(row[column] for row in rows if row["seconds"] // cycle_seconds == cycle) for cycle in (1, 2))
             growth = third / second - 1
             print(f"{column:13} {second:8.2f} {third:8.2f} {growth:+7.1%} (at most {tolerance:+.0%})")
-            if not growth <= tolerance:  # also if the node has stopped answering, which gives NaN
+            if not growth <= tolerance:  # also true if the node has stopped answering, which gives NaN
                 yield column
 
 

@@ -67,7 +67,7 @@ public record Attributes(SortedMap<String, String> asMap) {
             int bytes = Utf8.encode(text).length;
             if (bytes < min || bytes > max) {
                 throw new IllegalArgumentException("Attribute " + what.get() + " '" + Utf8.printable(text) + "' has "
-                        + bytes + " UTF-8 bytes, allowed are " + min + " to " + max);
+                        + bytes + " UTF-8 bytes, but must have between " + min + " and " + max);
             }
             return bytes;
         } catch (CharacterCodingException e) {

@@ -157,7 +157,7 @@ public interface FileChange extends AutoCloseable {
      *
      * @throws FileNotLocalException if this node's filter excludes the source, or its bytes did not arrive in time
      * @throws ChangeRefusedException if the source was already deleted or replaced, and this node does not keep its bytes
-     * @throws StorageException also if this node's copy of the source is damaged
+     * @throws StorageException if this node's disk fails, or if its copy of the source is damaged
      */
     default FileChange copy(FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
@@ -245,7 +245,7 @@ public interface FileChange extends AutoCloseable {
      * @return the entries of the put files directly after this change, in the order of the calls
      * @throws TooFewCopiesException if too few voters can hold the bytes. The change had no effect
      * @throws ChangeRefusedException if the change was rejected. It had no effect
-     * @throws OutcomeUnknownException if the outcome is not known yet. Also if the change has taken effect, but this node has skipped it with a
+     * @throws OutcomeUnknownException if the outcome is not known yet, or if the change has taken effect, but this node has skipped it with a
      *     snapshot that no longer shows its entries
      * @throws IllegalStateException if a file of {@link #create} is neither finished nor closed. The change stays open
      * @throws InterruptedException the change is then cancelled; see {@link FileReplication}

@@ -372,7 +372,7 @@ public class TestCluster implements AutoCloseable {
         });
     }
 
-    /** Makes a member take a snapshot, with {@code force} also if its last one is recent. Returns the log index in the reply. */
+    /** Makes a member take a snapshot, with {@code force} even if its last one is recent. Returns the log index in the reply. */
     public long snapshot(Member member, boolean force) throws IOException {
         return administer(client ->
                         client.getSnapshotManagementApi(member.peer().getId()).create(force, TIMEOUT.toMillis()))

@@ -193,7 +193,7 @@ class ServerSettingsIT {
         }
     }
 
-    /** Sets mutual TLS for these roles of gRPC. The client and the admin have another authority than the server. */
+    /** Sets mutual TLS for these roles of gRPC. The client and the admin have a different authority from the server. */
     private void useTls(String roles) throws Exception {
         GrpcTlsConfig ours = GrpcConfigKeys.TLS.conf(new TestCertificates("n").mutualTls("n"));
         GrpcTlsConfig others = GrpcConfigKeys.TLS.conf(new TestCertificates("n").mutualTls("n"));

@@ -502,7 +502,7 @@ sealed interface ModelStep {
         }
     }
 
-    /** Reads the files and the trash through another door than {@link ModelChecks#await} does. */
+    /** Reads the files and the trash through an interface that {@link ModelChecks#await} does not use. */
     record Read(int node, Door door) implements ModelStep {
         @Override
         public Expectation expect(Model model) {

@@ -132,7 +132,7 @@ final class RunbookProcedures {
         }
     }
 
-    /** Returns the reason why the member is not healthy, accepts no put, or has other files than its manifest. */
+    /** Returns the reason why the member is not healthy, accepts no put, or has files that differ from its manifest. */
     private Optional<String> obstacle(Server server) throws IOException {
         Status status = server.status();
         if (!status.isHealthy() || status.members().size() != Servers.SIZE) {

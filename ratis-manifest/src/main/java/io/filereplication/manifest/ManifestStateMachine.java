@@ -202,7 +202,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
 
     @Override
     public void initialize(RaftServer server, RaftGroupId groupId, RaftStorage storage) throws IOException {
-        // The server may have another storage directory than the plugin was told.
+        // The server's storage directory may differ from the one in the plugin's properties.
         requireOwn(storage.getStorageDir().getRoot().toPath(), server.getProperties());
         super.initialize(server, groupId, storage);
         raftStorage = storage;

@@ -70,7 +70,7 @@ public record Reading(
     /**
      * The readiness of this node, as reported by the puller.
      *
-     * @param problem true if the node removes no files, because they belong to another history than the manifest
+     * @param problem true if the node removes no files, because they belong to a different history from the manifest
      * @param health the metrics of the node's progress, by name
      */
     public record Readiness(

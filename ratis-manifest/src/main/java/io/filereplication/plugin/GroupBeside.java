@@ -543,7 +543,7 @@ final class GroupBeside {
                     "for a voter that has them: start it, even if it is among that group's former members. Unless the files follow"
                             + " that group, call changeMembers().add there if this node is new");
         }
-        // Also if a voter is bootstrapping: it may have missed the first leader.
+        // This applies even if a voter is bootstrapping: it may have missed the first leader.
         for (Map.Entry<RaftPeerId, Reply> reply : replies.entrySet()) {
             if (reply.getValue() instanceof Reply.Silent silent) {
                 return new Decision.Wait("for a reply of " + reply.getKey() + ", which may have them already ("

@@ -58,7 +58,7 @@ final class StoredLog {
     /**
      * Reads the group's Raft directory, any part of which may be missing or damaged.
      *
-     * @throws IOException also if the log needs a newer build, or has the state of an application's state machine
+     * @throws IOException if an I/O operation fails, or if the log needs a newer build or has the state of an application's state machine
      */
     static StoredLog read(Path directory, GroupId group, SizeInBytes maxEntry) throws IOException {
         Optional<String> foreign = RaftDirectory.examine(directory, maxEntry).foreign();

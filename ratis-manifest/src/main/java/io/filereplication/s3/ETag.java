@@ -48,7 +48,7 @@ record ETag(String value, String content) {
         return isValid;
     }
 
-    /** Returns false if {@code entry} certainly has other content than the object with this ETag. */
+    /** Returns false if {@code entry} certainly has different content from the object with this ETag. */
     boolean fits(FileEntry entry) {
         return equals(of(value, entry.sha256())) || equals(of(value, entry.sizeBytes()));
     }

@@ -82,7 +82,8 @@ final class PayloadVerifier {
 
     private static long declaredBytes(Request request, Operation operation, boolean isChunked) throws S3Exception {
         String coding = request.header("transfer-encoding");
-        // Netty would take another coding for an empty body, and a proxy may find another end than we do.
+        // Netty would take another coding for an empty body, and a proxy may disagree with us about where the body
+        // ends.
         if (coding != null && (!coding.equalsIgnoreCase("chunked") || request.header("content-length") != null)) {
             throw ambiguousEnd(coding);
         }

@@ -54,7 +54,7 @@ public final class EarlierStarts {
         return shipped.contains(group.getUuid().toString());
     }
 
-    /** Returns false if the server has other storage directories than the listed ones, so that any group may be old. */
+    /** Returns false if the server's storage directories differ from the listed ones, so that any group may be old. */
     public boolean covers(RaftServer server) {
         return RaftDirectories.of(server.getProperties()).equals(RaftDirectories.of(properties));
     }

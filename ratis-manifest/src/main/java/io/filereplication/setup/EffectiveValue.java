@@ -30,7 +30,7 @@ public final class EffectiveValue {
             RaftProperties properties, String key, int defaultValue, int min, int max, Consumer<String> log) {
         int value = parsed(properties, key, "a number", () -> properties.getInt(key, defaultValue));
         if (value < min || value > max) {
-            throw new IllegalArgumentException(key + " is " + value + ", allowed are " + min + " to " + max);
+            throw new IllegalArgumentException(key + " is " + value + ", but must be between " + min + " and " + max);
         }
         return logged(key, value, defaultValue, log);
     }
@@ -81,7 +81,7 @@ public final class EffectiveValue {
         TimeDuration value = time(properties, key, preset, log);
         long nanos = value.toLong(NANOSECONDS);
         if (nanos < TimeDuration.parse(min, NANOSECONDS) || nanos > TimeDuration.parse(max, NANOSECONDS)) {
-            throw new IllegalArgumentException(key + " is " + value + ", allowed are " + min + " to " + max);
+            throw new IllegalArgumentException(key + " is " + value + ", but must be between " + min + " and " + max);
         }
         return value;
     }

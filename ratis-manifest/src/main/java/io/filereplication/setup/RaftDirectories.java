@@ -38,7 +38,7 @@ public final class RaftDirectories {
                 .toList();
     }
 
-    /** Checks that the properties do not name another Raft directory than {@code raft}, which this node will use. */
+    /** Checks that the properties do not name a Raft directory other than {@code raft}, which this node will use. */
     public static void requireOnly(RaftProperties properties, Path raft) {
         String named = properties.get(RaftServerConfigKeys.STORAGE_DIR_KEY);
         Path own = raft.toAbsolutePath().normalize();

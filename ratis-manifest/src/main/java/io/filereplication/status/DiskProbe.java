@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
  * Tests the disks of the storage root and of the Raft directory for {@link NodeHealth}, and notices a root that was exchanged.
  *
  * <p>Each of the two directories has a file with the random id of the root. A probe overwrites it in place, which needs no free space, and
- * fsyncs it. If the ids differ, this process has started with another root than the one that belongs to the Raft directory.
+ * fsyncs it. If the ids differ, this process has started with a root other than the one that belongs to the Raft directory.
  *
  * <p>Thread-safe. The lock of this object is held across I/O.
  */
@@ -47,7 +47,7 @@ public final class DiskProbe {
     private @Nullable String id;
     /** The id in the Raft directory. */
     private @Nullable String expectedId;
-    /** The Raft directory, while it has another id than the root. */
+    /** The Raft directory, while its id differs from the root's. */
     private volatile @Nullable Path toAccept;
 
     private volatile Space space = new Space(0, 0);

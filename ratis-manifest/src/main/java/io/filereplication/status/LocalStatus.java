@@ -84,7 +84,7 @@ public record LocalStatus(
         } else if (published != null
                 && (registered == null || !published.entry().hasContentOf(registered))
                 && !published.entry().contentLsn().equals(registeredAt)) {
-            // The copy has other content than the registered one. An unverified copy of the registered content does not
+            // The copy's content differs from the registered one. An unverified copy of the registered content does not
             // count.
             held = published.entry().contentLsn();
         }

@@ -99,7 +99,7 @@ public final class StaleConnectionFix {
         call.halfClose();
     }
 
-    /** Returns true if the host of {@code authority} resolves only to other addresses than {@code connected}. Blocks. */
+    /** Returns true if the host of {@code authority} resolves only to addresses other than {@code connected}. Blocks. */
     static boolean hasMoved(String authority, InetAddress connected) {
         try {
             return Stream.of(InetAddress.getAllByName(authority.replaceFirst(":\\d+$", "")))

@@ -26,7 +26,7 @@ public record WriterSettings(int maxPendingOperations, long maxPendingBytes, int
 
     private static void range(String name, long value, long min, long max) {
         if (value < min || value > max) {
-            throw new IllegalArgumentException(name + " is " + value + ", allowed are " + min + " to " + max);
+            throw new IllegalArgumentException(name + " is " + value + ", but must be between " + min + " and " + max);
         }
     }
 

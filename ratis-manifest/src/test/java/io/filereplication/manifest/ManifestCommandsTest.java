@@ -70,7 +70,7 @@ class ManifestCommandsTest {
         assertThat(heard.events).hasSize(1);
     }
 
-    /** Each operation in a log entry has its own version, also if the entry carries several changes. */
+    /** Each operation in a log entry has its own version, even if the entry carries several changes. */
     @Test
     void operationsOfOneLogEntryHaveDifferentVersions() {
         log.applyAll(put("a", "1").put("b", "2"), delete("b"), put("b", "2"));

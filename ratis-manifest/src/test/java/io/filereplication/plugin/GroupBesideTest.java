@@ -87,7 +87,7 @@ class GroupBesideTest {
         assertThat(decide(bootstrapping, new Reply.Established(List.of()))).isInstanceOf(Decision.Wait.class);
     }
 
-    /** Later versions of Ratis would reject other members than those in a file of theirs (RATIS-2661). */
+    /** Later versions of Ratis would reject members other than those in a file of theirs (RATIS-2661). */
     @Test
     void aDirectoryWithoutALogKeepsItsVoteAndNoMembers(@TempDir Path raft) throws IOException {
         RaftGroupId id = RaftGroupId.randomId();

@@ -246,7 +246,7 @@ class SetupCheckTest {
     }
 
     @Test
-    void rejectsAnotherPortThanThePublishedOne() {
+    void rejectsAPortOtherThanThePublishedOne() {
         NettyConfigKeys.DataStream.setPort(properties, FreePorts.next());
         assertRejected(
                 server -> {},

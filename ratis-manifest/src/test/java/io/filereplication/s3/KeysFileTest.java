@@ -57,7 +57,7 @@ class KeysFileTest {
     }
 
     @Test
-    void aChangedFileGetsOneWarningAlsoIfItIsRejected() throws Exception {
+    void aChangedFileGetsOneWarningEvenIfItIsRejected() throws Exception {
         KeysFile keys = new KeysFile(write("aws_secret_access_key = " + SECRET));
         assertThat(warnings()).isEmpty();
 

@@ -235,7 +235,7 @@ class UploadsTest extends WithEndpoint {
     }
 
     @Test
-    void completeNeverTakesOtherBytesThanTheListedOnes() throws Exception {
+    void completeTakesOnlyTheListedBytes() throws Exception {
         String upload = begin("a");
         String replaced = part(upload, 1, "first");
         String listed = part(upload, 1, "second");

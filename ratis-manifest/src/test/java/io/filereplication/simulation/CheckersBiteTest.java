@@ -81,7 +81,7 @@ final class CheckersBiteTest {
             new Bug(
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
-                    "but lacks|other bytes",
+                    "but lacks|other bytes|its bytes differ",
                     39),
             new Bug(
                     "publishing does not look at the manifest again",

@@ -35,7 +35,7 @@ final class CheckingReader {
         boolean isSwitching;
         /** The manifest then was that of this position in the log. */
         long comparedPosition;
-        /** Then these paths showed other bytes than the manifest had. Null is no file. They change in one step. */
+        /** Then these paths showed bytes that the manifest did not have. Null is no file. They change in one step. */
         final Map<FilePath, byte @Nullable []> before = new TreeMap<>();
         /** How often the disk had failed at the last look. */
         long storageFaults;

@@ -720,7 +720,7 @@ final class Checks {
                 return "it lacks " + entry;
             }
             if (!Arrays.equals(bytes, world.book().contentOf(entry.path(), entry.contentLsn()))) {
-                return "it has other bytes than " + entry + ": " + world.book().versionsOf(entry.path(), bytes);
+                return "its bytes differ from " + entry + ": " + world.book().versionsOf(entry.path(), bytes);
             }
         }
         // An unlink that reports an error may have removed the file, which then reaches the trash with the retry.

@@ -102,7 +102,7 @@ public final class Arrival {
         return isClosed;
     }
 
-    /** Stops the relaying, because a peer got other bytes than those that were written. */
+    /** Stops the relaying, because a peer got bytes that differ from those that were written. */
     public void doubt() {
         isDoubted = true;
         changed();

@@ -109,7 +109,7 @@ public interface Disk extends AutoCloseable {
 
     /**
      * Opens a file for reading, or returns null if there is none. The reader stays on the same inode if the file is later renamed or
-     * replaced. Its stamp is that of this inode, also if this disk gives the name to another file during the call.
+     * replaced. Its stamp is that of this inode, even if this disk gives the name to another file during the call.
      */
     @Nullable
     Reader read(String name) throws StorageException;

@@ -45,7 +45,7 @@ public enum ReadAccess {
         }
     }
 
-    /** Returns false if the file has another group than the root, and this process is not a member of the root's group. */
+    /** Returns false if the file's group differs from the root's, and this process is not a member of the root's group. */
     private static boolean takesGroupOf(Path root, Path path, Map<String, Object> seen) throws IOException {
         Object group = Files.getAttribute(root, "unix:gid");
         try {

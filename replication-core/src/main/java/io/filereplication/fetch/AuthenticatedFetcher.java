@@ -81,7 +81,8 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     @Override
     public List<FetchOutcome> fetch(NodeId peer, List<FetchItem> items) throws InterruptedException {
         if (items.isEmpty() || items.size() > MAX_BATCH) {
-            throw new IllegalArgumentException(items.size() + " items in one fetch, allowed are 1 to " + MAX_BATCH);
+            throw new IllegalArgumentException(
+                    "A fetch has " + items.size() + " items, but must have between 1 and " + MAX_BATCH);
         }
         List<FileReception> files =
                 items.stream().map(item -> new FileReception(peer, item)).toList();

@@ -64,7 +64,7 @@ public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmal
 
     private static void range(String name, int value, int max) {
         if (value < 1 || value > max) {
-            throw new IllegalArgumentException(name + " is " + value + ", allowed are 1 to " + max);
+            throw new IllegalArgumentException(name + " is " + value + ", but must be between 1 and " + max);
         }
     }
 }

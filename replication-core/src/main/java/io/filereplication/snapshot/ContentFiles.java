@@ -108,7 +108,7 @@ final class ContentFiles {
         }
     }
 
-    /** Contents that must stay, also if they are not here yet. */
+    /** Contents that must stay, even if they are not here yet. */
     static final class Pin {
         private final Set<Sha256> contents = new HashSet<>();
     }
@@ -470,7 +470,7 @@ final class ContentFiles {
         }
     }
 
-    /** Returns the digests of the file, or null if it has another content than expected. */
+    /** Returns the digests of the file, or null if it does not have the expected content. */
     private @Nullable PrefixDigests hash(Content content, Disk.Reader in) throws StorageException {
         try {
             PrefixDigests found = hasher.hash(content.name(), in, 0).digests();

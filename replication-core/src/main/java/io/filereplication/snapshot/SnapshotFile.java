@@ -31,7 +31,7 @@ public record SnapshotFile(
         try {
             label = FilePath.of(name);
         } catch (InvalidFilePathException e) {
-            label = FilePath.of(sha256.hex()); // snapshots may have other names than registered files
+            label = FilePath.of(sha256.hex()); // snapshots may use names that are invalid for registered files
         }
         return new FileEntry(label, sha256, sizeBytes, NOBODY, Instant.EPOCH, Attributes.NONE, NOWHERE, NOWHERE);
     }

@@ -24,8 +24,8 @@ public final class ClientSession {
         long bytes = items.stream().mapToLong(WantedRange::length).sum();
         if (items.isEmpty() || items.size() > Protocol.MAX_ITEMS || bytes > Protocol.MAX_RESPONSE_BYTES) {
             throw new IllegalArgumentException(
-                    "A request for " + items.size() + " files and " + bytes + " bytes, allowed are 1 to "
-                            + Protocol.MAX_ITEMS + " files and " + Protocol.MAX_RESPONSE_BYTES + " bytes");
+                    "A request has " + items.size() + " files and " + bytes + " bytes, but must have between 1 and "
+                            + Protocol.MAX_ITEMS + " files, and at most " + Protocol.MAX_RESPONSE_BYTES + " bytes");
         }
         return request(MessageKind.REQUEST, items.size(), RequestCodec.write(items), List.copyOf(items));
     }
@@ -33,8 +33,8 @@ public final class ClientSession {
     /** Creates a hold request for 1 to {@link Protocol#MAX_HELD_FILES} files. */
     public Request hold(List<FileToHold> files) {
         if (files.isEmpty() || files.size() > Protocol.MAX_HELD_FILES) {
-            throw new IllegalArgumentException(
-                    "A request to hold " + files.size() + " files, allowed are 1 to " + Protocol.MAX_HELD_FILES);
+            throw new IllegalArgumentException("A hold request has " + files.size()
+                    + " files, but must have between 1 and " + Protocol.MAX_HELD_FILES);
         }
         return request(MessageKind.HOLD, files.size(), HoldCodec.write(files, keys.version), List.of());
     }

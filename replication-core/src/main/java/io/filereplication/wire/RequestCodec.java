@@ -59,7 +59,8 @@ final class RequestCodec {
     /** Reads the items of a verified request. {@code body} is the part between header and tag. */
     static List<RequestedItem> read(int count, ByteBuffer body) throws WireException {
         if (count < 1 || count > Protocol.MAX_ITEMS) {
-            throw WireException.malformed("A request for " + count + " files, allowed are 1 to " + Protocol.MAX_ITEMS);
+            throw WireException.malformed(
+                    "A request has " + count + " files, but must have between 1 and " + Protocol.MAX_ITEMS);
         }
         FieldReader fields = new FieldReader(body);
         List<RequestedItem> items = new ArrayList<>(count);
@@ -72,7 +73,7 @@ final class RequestCodec {
         fields.end();
         if (total > Protocol.MAX_RESPONSE_BYTES) {
             throw WireException.malformed(
-                    "A request for " + total + " bytes, the limit is " + Protocol.MAX_RESPONSE_BYTES);
+                    "A request is for " + total + " bytes, but the limit is " + Protocol.MAX_RESPONSE_BYTES);
         }
         return items;
     }

@@ -125,7 +125,7 @@ public final class ResponseSealer {
     public ByteBuffer offered(List<SnapshotOffer> snapshots) {
         if (snapshots.size() > Protocol.MAX_OFFERS) {
             throw new IllegalArgumentException(
-                    snapshots.size() + " snapshots in one answer, allowed are at most " + Protocol.MAX_OFFERS);
+                    "A response offers " + snapshots.size() + " snapshots, but the maximum is " + Protocol.MAX_OFFERS);
         }
         ByteBuffer target = ByteBuffer.allocate(SnapshotCodec.responseBytes(snapshots.size()));
         int start = begin(target, MessageKind.OFFERED, Protocol.WHOLE_REQUEST);

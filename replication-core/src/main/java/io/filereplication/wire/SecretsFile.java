@@ -163,8 +163,8 @@ final class SecretsFile {
             }
         }
         if (secrets.isEmpty() || secrets.size() > MAX_SECRETS) {
-            throw new IOException(
-                    "There are " + secrets.size() + " secrets in " + where + ", allowed are 1 to " + MAX_SECRETS);
+            throw new IOException("There are " + secrets.size() + " secrets in " + where
+                    + ", but there must be between 1 and " + MAX_SECRETS);
         }
         if (lines.get(0).startsWith(BYTE_ORDER_MARK)) {
             LOG.warn(

@@ -77,7 +77,7 @@ final class SnapshotCodec {
         int offers = start.get(Protocol.RESPONSE_HEADER_BYTES) & 0xff;
         if (offers > Protocol.MAX_OFFERS) {
             throw WireException.malformed(
-                    "An answer offers " + offers + " snapshots, allowed are at most " + Protocol.MAX_OFFERS);
+                    "A response offers " + offers + " snapshots, but the maximum is " + Protocol.MAX_OFFERS);
         }
         return responseBytes(offers);
     }

@@ -636,7 +636,7 @@ class FileServerTest {
     void limitsOutOfRangeAreNamed() {
         assertThatThrownBy(() -> ServeConfig.of(0)).hasMessageContaining("maxTransfers is 0");
         assertThatThrownBy(() -> new ServeConfig(4, 5, 1))
-                .hasMessageContaining("maxTransfersPerPeer is 5, allowed are 1 to 4");
+                .hasMessageContaining("maxTransfersPerPeer is 5, but must be between 1 and 4");
     }
 
     @Test

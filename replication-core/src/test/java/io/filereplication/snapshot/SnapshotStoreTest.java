@@ -198,7 +198,7 @@ final class SnapshotStoreTest {
 
     /** Other members could not load it. */
     @Test
-    void aFileWithAnotherMd5ThanTheStateMachineNamesIsNotOffered() throws Exception {
+    void aFileWhoseMd5DiffersFromTheStateMachinesIsNotOffered() throws Exception {
         OwnFile file = own("snapshot.1_10", bytes("abc"));
         OwnFile damaged = new OwnFile(file.name(), file.path(), "0".repeat(32));
         assertThatThrownBy(() -> store.add(id(10), List.of(damaged)))

@@ -205,7 +205,7 @@ public record ChangeStep(Kind kind, FilePath path, ChangeProto request, String s
                                 && expected.getVersion().isEmpty());
     }
 
-    /** Keeps this delete before the puts that are added after it, also if there are several changes. */
+    /** Keeps this delete before the puts that are added after it, even if there are several changes. */
     public ChangeStep inTheWay() {
         return new ChangeStep(Kind.DELETE_IN_THE_WAY, path, request, source, sizeBytes);
     }

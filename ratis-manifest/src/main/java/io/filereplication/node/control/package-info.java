@@ -7,7 +7,7 @@
  * node's files.
  *
  * <p><b>Invariant:</b> only the owner can use the socket. The socket's mode and the kernel's information about the other end
- * ensure this, also if a group can write to the socket's directory. So the commands add no way in over the network.
+ * ensure this, even if a group can write to the socket's directory. So the commands add no way in over the network.
  */
 @org.jspecify.annotations.NullMarked
 package io.filereplication.node.control;
