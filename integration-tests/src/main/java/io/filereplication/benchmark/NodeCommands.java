@@ -43,15 +43,18 @@ import org.jspecify.annotations.Nullable;
  *   leader                 true if this node is the leader, or false
  *   put PATH FILE ...      "ok" after all files are registered and published on this node
  *   submit PATH FILE N     puts one file with N copies: time of begin and end
- *   stream PATH FILE PART MBIT N  puts one file as a client at this rate would, in parts of PART bytes, N at once: time of begin and end
+ *   stream PATH FILE PART MBIT N  puts one file as a client at this rate would, in parts of PART bytes,
+ *                                 N at once: time of begin and end
  *   follow PREFIX DIRECTORY  "ok" after the first view of PREFIX exists. The views of an earlier call are closed
- *   viewed PATH FILE       puts one file: time of begin, of end, and at which a reader has a followed view with the file
+ *   viewed PATH FILE       puts one file: time of begin, of end, and at which a reader has
+ *                          a followed view with the file
  *   register PREFIX        "ok" after all files in place below PREFIX are registered
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
  *   move PREFIX TARGET     "ok" after one change has moved all files below PREFIX below TARGET
  *   fetched                bytes of files that this node has received
  *   sent ID                bytes of files that this node has sent to that member
- *   published COUNT        waits until COUNT files were published on this node since the last call: time of the last one
+ *   published COUNT        waits until COUNT files were published on this node since the last call:
+ *                          time of the last one
  *   forget                 resets the count of published files
  *   pause, resume          pauses or resumes pulling: time
  *   pause now              pauses without waiting until the log is applied

@@ -56,7 +56,8 @@ import org.apache.ratis.util.TimeDuration;
  * <p>Each success appends a line to the file {@value #REPORT} in the server's directory. The first word is its kind:
  *
  * <pre>
- *   put PATH BYTES     the path must have this much of {@link #content} from now on; stream, replace, move and further say the same
+ *   put PATH BYTES     the path must have this much of {@link #content} from now on;
+ *                      stream, replace, move and further say the same
  *   delete PATH        the path must not exist
  *   count VALUE        the result of an increment
  *   read, view, event  the server has read its own put while it was ready, has leased a view, has had a callback

@@ -14,7 +14,8 @@ import org.apache.ratis.util.function.CheckedSupplier;
  * its own methods:
  *
  * <pre>{@code
- * initialize(server, group, storage)             snapshots = plugin.openSnapshots(server, group, storage, this, checkpoints);
+ * initialize(server, group, storage)             snapshots = plugin.openSnapshots(
+ *                                                        server, group, storage, this, checkpoints);
  * takeSnapshot()                                 return snapshots.takeSnapshot(this::flush);
  * notifyInstallSnapshotFromLeader(role, first)   return snapshots.install(first);
  * close()                                        snapshots.close();

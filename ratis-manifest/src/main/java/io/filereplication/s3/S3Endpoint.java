@@ -48,7 +48,8 @@ import org.jspecify.annotations.Nullable;
  * bucket {@code sales}. docs/s3.md lists the operations and the limits.
  *
  * <pre>{@code
- * S3Endpoint s3 = S3Endpoint.newBuilder(node.files(), new InetSocketAddress("127.0.0.1", 9000), Path.of("s3-keys")).start();
+ * InetSocketAddress address = new InetSocketAddress("127.0.0.1", 9000);
+ * S3Endpoint s3 = S3Endpoint.newBuilder(node.files(), address, Path.of("s3-keys")).start();
  * }</pre>
  *
  * <p>Thread-safe. The endpoint has its own daemon threads. Close it before its group.

@@ -56,7 +56,8 @@ import org.slf4j.LoggerFactory;
  * The snapshots of one Raft group that this node can send, install, or is receiving.
  *
  * <pre>
- *   files/&lt;sha256&gt;-&lt;modification time&gt;   one complete file of any snapshot; a hard link, so it costs no space
+ *   files/&lt;sha256&gt;-&lt;modification time&gt;   one complete file of any snapshot;
+ *                                    a hard link, so it costs no space
  *   partial/&lt;sha256&gt;                       a file that is being received
  *   partial/own-&lt;number&gt;                   a file of this node's state machine that is being hashed
  *   digests/&lt;sha256&gt;                       digests of each MiB

@@ -17,7 +17,8 @@ import java.util.Map;
  * One record of the {@link Journal}. Its format:
  *
  * <pre>
- *   part                1 byte: 1 in the beginning of a journal, 2 for the last record of the beginning, 0 for later changes
+ *   part                1 byte: 1 in the beginning of a journal, 2 for the last record of the beginning,
+ *                       0 for later changes
  *   time                8 bytes, milliseconds since 1970
  *   log index           8 bytes, the manifest's applied index
  *   given               count (4 bytes), then for each: entry, modification time (8), inode (8)

@@ -32,7 +32,8 @@ import org.slf4j.LoggerFactory;
  *   1  link each file that loses its path into kept/, and fsync kept/
  *   2  write one journal record, and fsync it
  *   3  remove what stands in the way, make directories and fsync the directories above them
- *   4  unlink the removed files, and give the new files their paths: by a link if the kept name is claimed, otherwise by a rename
+ *   4  unlink the removed files, and give the new files their paths: by a link if the kept name is claimed,
+ *      otherwise by a rename
  * </pre>
  *
  * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2, nothing has changed.

@@ -16,7 +16,8 @@ import javax.crypto.spec.SecretKeySpec;
  *   8   server nonce       32 bytes
  *  40   session id         16 bytes, zeros if there is no session
  *  56   chosen version      1 byte; 0 if there is no common version, 255 if the server has too many sessions
- *  57   tag                32 bytes, over the whole hello with its tag and all bytes before it, with the key for hello responses
+ *  57   tag                32 bytes, over the whole hello with its tag and all bytes before it,
+ *                          with the key for hello responses
  * </pre>
  */
 @SuppressWarnings("ArrayRecordComponent") // Nobody changes the array, or compares responses.

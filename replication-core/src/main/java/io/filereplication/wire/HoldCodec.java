@@ -28,7 +28,8 @@ import java.util.TreeMap;
  *            each attribute          key length (1 byte), key, value length (2 bytes), value; UTF-8
  *            time of the put         8 bytes, milliseconds; from version 2 on
  *
- * The response is one message of kind 11 with the file number ffff. After the header, for each file in the order of the request:
+ * The response is one message of kind 11 with the file number ffff.
+ * After the header, for each file in the order of the request:
  *   0        state                   1 byte: held, fetching, busy, no room, not wanted
  *   1        round                   8 bytes
  *   9        received                8 bytes

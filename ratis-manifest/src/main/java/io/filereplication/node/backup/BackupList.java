@@ -41,7 +41,8 @@ import org.jspecify.annotations.Nullable;
  *   .filereplication/files
  *     {"format":1,"files":1,"bytes":7,"log_index":12,"excluded":0,"history":"5f0c..."}     see {@link Backup}
  *     {"path":"sales/a.csv","size_bytes":7, ...}          one line for each file, in path order, like 'ls --json'
- *   .filereplication/files.sha256                         the list's digest, as sha256sum writes it; older builds have none
+ *   .filereplication/files.sha256                         the list's digest, as sha256sum writes it;
+ *                                                         older builds have none
  * </pre>
  *
  * <p>The list of a backup of a prefix has the field {@code prefix} and format 2, which older builds reject. They would take it for a
