@@ -3,6 +3,7 @@ package io.filereplication;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPackage;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.methods;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
 
@@ -74,6 +75,20 @@ class ArchitectureTest {
         slices().assignedFrom(classesOf(ROOT + ".pull"))
                 .should()
                 .beFreeOfCycles()
+                .check(CLASSES);
+    }
+
+    @Test
+    void onlyTheHolderMakesPromises() {
+        methods()
+                .that()
+                .haveName("promise")
+                .and()
+                .areDeclaredIn(ROOT + ".store.KeptFiles")
+                .should()
+                .onlyBeCalled()
+                .byClassesThat()
+                .haveFullyQualifiedName(ROOT + ".store.Holder")
                 .check(CLASSES);
     }
 

@@ -11,6 +11,7 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.manifest.Change;
+import io.filereplication.store.LocalFiles.HashedCopy;
 import io.filereplication.store.PendingFile;
 import io.filereplication.store.PutFile;
 import io.filereplication.store.Recipe;
@@ -234,7 +235,8 @@ final class LocalFileChange extends ChangeDraft {
         // Any other copy reads and verifies its source.
         boolean isLinked = target.equals(source.path()) && source.sizeBytes() > PrefixDigests.CHUNK_BYTES;
         if (isLinked
-                && !(node.files().rehash(source, bytes -> {}) && node.files().isPublished(source))) {
+                && (node.files().hashAndPromise(source, bytes -> {}) == HashedCopy.NONE
+                        || !node.files().isPublished(source))) {
             return false;
         }
         copy(source, target, attributes);

@@ -135,8 +135,8 @@ final class BrokenPromises {
             public LocalFiles files(LocalFiles files, SimulatedNode node) {
                 return new ForwardingFiles(files) {
                     @Override
-                    public boolean rehash(FileEntry entry, LongConsumer progress) {
-                        return false;
+                    public HashedCopy hashAndPromise(FileEntry entry, LongConsumer progress) {
+                        return HashedCopy.NONE;
                     }
 
                     @Override

@@ -9,6 +9,7 @@ import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PendingFile;
+import io.filereplication.store.PromiseResult;
 import io.filereplication.store.PublishedFile;
 import io.filereplication.store.PutFile;
 import java.nio.file.Path;
@@ -157,13 +158,13 @@ class ForwardingFiles implements LocalFiles {
     }
 
     @Override
-    public List<Long> hold(List<FileEntry> whole, boolean mayLink) throws StorageException {
-        return files.hold(whole, mayLink);
+    public List<PromiseResult> promise(List<FileEntry> entries, Evidence evidence) {
+        return files.promise(entries, evidence);
     }
 
     @Override
-    public boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
-        return files.rehash(entry, progress);
+    public HashedCopy hashAndPromise(FileEntry entry, LongConsumer progress) throws StorageException {
+        return files.hashAndPromise(entry, progress);
     }
 
     @Override

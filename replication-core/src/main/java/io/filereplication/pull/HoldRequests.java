@@ -11,6 +11,8 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Chain;
 import io.filereplication.pull.Job.Verdict;
+import io.filereplication.store.LocalFiles.Evidence;
+import io.filereplication.store.PromiseResult;
 import io.filereplication.time.Deadline;
 import java.time.Duration;
 import java.time.Instant;
@@ -181,8 +183,8 @@ final class HoldRequests {
             return Collections.nCopies(files.size(), HoldAnswer.BUSY);
         }
         owner.workHere(() -> {
-            promise(items.stream().filter(item -> item.file.mayTrust()).toList(), true);
-            promise(verified, false);
+            promise(items.stream().filter(item -> item.file.mayTrust()).toList(), Evidence.REGISTERED_OR_PROMISED);
+            promise(verified, Evidence.VERIFIED_FOR_PUT);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
             Pulls.Started direct = missing.isEmpty() ? null : owner.call(() -> begin(missing));
             if (direct != null) {
@@ -243,12 +245,13 @@ final class HoldRequests {
                                 present.hasContentOf(entry) && parts.selection().isOwn(present));
     }
 
-    private void promise(List<Item> items, boolean mayTrust) {
+    private void promise(List<Item> items, Evidence evidence) {
         List<Item> open = items.stream().filter(Item::isOpen).toList();
-        List<@Nullable HoldAnswer> responses =
-                PullWorker.promise(parts, open.stream().map(item -> item.entry).toList(), mayTrust);
+        List<PromiseResult> results =
+                parts.files().promise(open.stream().map(item -> item.entry).toList(), evidence);
         for (int i = 0; i < open.size(); i++) {
-            open.get(i).response = responses.get(i);
+            Item item = open.get(i);
+            item.response = results.get(i).toResponse(item.entry);
         }
     }
 

@@ -1,7 +1,6 @@
 package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
-import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.StorageException;
@@ -10,6 +9,9 @@ import io.filereplication.pull.Job.Item;
 import io.filereplication.pull.Job.Result;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.LocalFiles.Evidence;
+import io.filereplication.store.LocalFiles.HashedCopy;
+import io.filereplication.store.PromiseResult;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -22,7 +24,6 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -160,19 +161,19 @@ final class PullWorker {
             if (routes != null && !isDirect && attempts.isEmpty() && PullQueue.isSmall(item.entry())) {
                 routes.chain().relaysBatch(requester);
             }
-            if (hasIntactCopy(item)) {
+            if (hashAndPromise(item) != HashedCopy.NONE) {
                 intact.add(new Result(item, Verdict.KEPT, "an intact copy is here"));
             } else {
                 attempts.add(new PullAttempt(parts, item, List.of(requester), !isDirect));
             }
         }
-        report(intact);
+        report(promiseRequested(intact));
         fetch(attempts, false);
     }
 
-    private boolean hasIntactCopy(Item item) {
+    private HashedCopy hashAndPromise(Item item) {
         try {
-            return files.rehash(item.entry(), item.hashedBytes()::addAndGet);
+            return files.hashAndPromise(item.entry(), item.hashedBytes()::addAndGet);
         } catch (StorageException e) {
             parts.log()
                     .failure(
@@ -180,24 +181,31 @@ final class PullWorker {
                             "cannot verify this node's copy of {}, so it is fetched",
                             item.entry().path(),
                             e);
-            return false;
+            return HashedCopy.NONE;
         }
     }
 
-    /** Promises to hold those of the files that are here, without reading them. Returns a response for each, or null if there is no promise. */
-    static List<@Nullable HoldAnswer> promise(PullParts parts, List<FileEntry> entries, boolean mayTrust) {
-        List<Long> rounds = List.of();
-        try {
-            rounds = entries.isEmpty() ? rounds : parts.files().hold(entries, mayTrust);
-        } catch (StorageException e) {
-            parts.log().failure(LOG, "cannot make files durable for another member; that member will ask again", e);
-        }
-        List<@Nullable HoldAnswer> responses = new ArrayList<>();
-        for (int i = 0; i < entries.size(); i++) {
-            boolean isHeld = i < rounds.size() && rounds.get(i) >= 0;
-            responses.add(isHeld ? HoldAnswer.held(rounds.get(i), entries.get(i).sizeBytes()) : null);
-        }
-        return responses;
+    /**
+     * Promises the kept files that a member has requested, and adds the responses to their results. If the promise waited
+     * for the member's next request, the collector could delete the file first.
+     */
+    private List<Result> promiseRequested(List<Result> results) {
+        List<FileEntry> requested = results.stream()
+                .filter(PullWorker::isKeptForHold)
+                .map(result -> result.item().entry())
+                .toList();
+        Iterator<PromiseResult> promises =
+                files.promise(requested, Evidence.VERIFIED_FOR_PUT).iterator();
+        return results.stream()
+                .map(result -> isKeptForHold(result)
+                        ? result.withPromise(
+                                promises.next().toResponse(result.item().entry()))
+                        : result)
+                .toList();
+    }
+
+    private static boolean isKeptForHold(Result result) {
+        return result.verdict() == Verdict.KEPT && result.item().occasion() == Occasion.HOLD;
     }
 
     // The way of both.
@@ -280,25 +288,15 @@ final class PullWorker {
             attempt.onKept(failures.get(i).orElse(null));
             results.add(attempt.result(members));
         }
-        report(results);
+        report(promiseRequested(results));
         if (Thread.interrupted()) {
             throw new InterruptedException("interrupted while files were made durable");
         }
     }
 
-    /** Reports the results. A kept file that a member has requested is promised first, so that nothing collects it before the next request. */
     private void report(List<Result> results) {
-        Predicate<Result> isToHold =
-                result -> result.verdict() == Verdict.KEPT && result.item().occasion() == Occasion.HOLD;
-        List<FileEntry> toHold = results.stream()
-                .filter(isToHold)
-                .map(result -> result.item().entry())
-                .toList();
-        Iterator<@Nullable HoldAnswer> promises = promise(parts, toHold, false).iterator();
         if (!results.isEmpty()) {
-            report.accept(results.stream()
-                    .map(result -> isToHold.test(result) ? result.withPromise(promises.next()) : result)
-                    .toList());
+            report.accept(List.copyOf(results));
         }
     }
 

@@ -474,14 +474,17 @@ final class KeptFiles {
     }
 
     /**
-     * Promises to hold a file that was verified for {@code put} until the current round is over. The caller must call {@link #sync} before it reports the promise.
-     *
-     * @return the round, or {@link Kept#NEVER} if the file is missing, stale or not verified on this node
+     * Records a promise to {@code put} for the current round, unless the file is missing, stale or not verified. Only
+     * {@link Holder} calls this method. The name is not durable before {@link #sync}.
      */
-    long promise(FileEntry put) throws StorageException {
+    PromiseResult promise(FileEntry put) throws StorageException {
         String name = Names.of(put);
         UnaryOperator<Kept> promised = file -> file.promised(put, round());
-        return locked(name, file -> isTrusted(file) ? update(name, promised).promisedUntil() : Kept.NEVER);
+        return locked(
+                name,
+                file -> isTrusted(file)
+                        ? new PromiseResult.Promised(update(name, promised).promisedUntil())
+                        : PromiseResult.Declined.NO_VERIFIED_COPY);
     }
 
     /** Returns the stamp if the disk has the file unchanged. Otherwise marks the file as doubtful. */

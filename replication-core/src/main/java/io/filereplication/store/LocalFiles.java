@@ -153,24 +153,43 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Optional<StorageException>> keep(List<Whole> files);
 
     /**
-     * Promises to hold these contents until the current round of the manifest is over, if they are complete on this node. Reads no
-     * byte, and takes no deleted file. Durable on return.
+     * Promises to hold these files until the current round is over, if this node has a suitable copy. Reads no content,
+     * and takes nothing from the trash. The promises are durable on return. {@link Holder} has the rules.
      *
-     * @param files the origin and the creation time of each name its put
-     * @param mayTrust false if the caller has verified the files for these puts. If true, only an earlier promise to the same put or a
-     *     registered file counts, which may have another path if it is above 1 MiB
-     * @return for each file, in order, the round, or -1 if the file is not complete on this node
+     * @param files the origin and the creation time of each entry identify its put
+     * @return the result for each file, in order
      */
-    List<Long> hold(List<FileEntry> files, boolean mayTrust) throws StorageException;
+    List<PromiseResult> promise(List<FileEntry> files, Evidence evidence);
+
+    /** The reason to believe that a promised copy is intact. */
+    enum Evidence {
+        /** The caller has fetched or hashed the file for this put. */
+        VERIFIED_FOR_PUT,
+        /**
+         * The caller has verified nothing, so the copy must be registered, or already promised to the same put. A
+         * registered file above 1 MiB may have a different path.
+         */
+        REGISTERED_OR_PROMISED
+    }
 
     /**
-     * Hashes this node's copies of the entry's content until one is intact, which {@link #hold} then promises. A content above 1 MiB may have
-     * any path. Damaged copies are no longer used, and published ones get a pull.
+     * Hashes this node's copies of the entry's content until one is intact. Unless that copy is published at the entry's
+     * path, it is promised immediately, so that the collector spares it. A copy above 1 MiB may come from any path.
+     * Damaged copies are no longer used, and are fetched again if they are published.
      *
      * @param progress gets the length of each piece that was read
-     * @return false if the bytes must be received
      */
-    boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException;
+    HashedCopy hashAndPromise(FileEntry entry, LongConsumer progress) throws StorageException;
+
+    /** The intact copy that a hash has found. Another member may count on it only after {@link LocalFiles#promise}. */
+    enum HashedCopy {
+        /** The file is published at the entry's path. It was not promised, because the collector cannot delete it. */
+        PUBLISHED,
+        /** The file is kept and promised, but its name may not be durable yet. */
+        PROMISED,
+        /** There is no intact copy, so the bytes must be fetched. */
+        NONE
+    }
 
     /** Number of bytes of the entry's content received so far. */
     long received(FileEntry entry) throws StorageException;

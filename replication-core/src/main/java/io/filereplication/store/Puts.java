@@ -51,6 +51,7 @@ final class Puts {
     private final NodeLog log;
     private final ContentInspector contents;
     private final Reuse reuse;
+    private final Holder holder;
     private final AtomicInteger puts = new AtomicInteger();
     private final AtomicLong nextPut = new AtomicLong();
     /** Complete files that are not durable yet, by the name that they will have in {@code kept/}. */
@@ -59,7 +60,7 @@ final class Puts {
     private final Map<Sha256, Arrival> uploads = new ConcurrentHashMap<>();
 
     /** @param maxPuts maximum number of concurrent puts */
-    Puts(StoreParts parts, ContentInspector contents, Reuse reuse, int maxPuts) {
+    Puts(StoreParts parts, ContentInspector contents, Reuse reuse, Holder holder, int maxPuts) {
         this.parts = parts;
         this.maxPuts = maxPuts;
         this.disk = parts.disk();
@@ -69,6 +70,7 @@ final class Puts {
         this.log = parts.log();
         this.contents = contents;
         this.reuse = reuse;
+        this.holder = holder;
     }
 
     /** See {@link LocalFiles#beginPut}. */
@@ -641,8 +643,7 @@ final class Puts {
             file = reuse.takeBack(deleted);
             PrefixDigests found = file == null ? null : contents.digestsOf(file, entry.path(), entry.sha256());
             // The promise also protects the bytes if this process ends.
-            content = kept.promise(entry) == Kept.NEVER ? null : found;
-            kept.update(Names.of(entry), promised -> promised.putEnded(entry));
+            content = holder.promiseRestored(entry) ? found : null;
         } finally {
             if (content == null) {
                 puts.decrementAndGet();

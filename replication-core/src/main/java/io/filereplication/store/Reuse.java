@@ -55,7 +55,7 @@ import org.slf4j.LoggerFactory;
 final class Reuse {
     private static final Logger LOG = LoggerFactory.getLogger(Reuse.class);
     /** At most this many published and this many kept files of one content are tried as a source. */
-    private static final int MAX_SOURCES = 8;
+    static final int MAX_SOURCES = 8;
 
     /** This many equal files can be moved at once without a copy: more than the moves of one change. */
     private static final int MAX_EQUAL_FILES = 10_000;
@@ -331,47 +331,11 @@ final class Reuse {
         return null;
     }
 
-    /** See {@link LocalFiles#rehash}. */
-    boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
-        PublishedFile published = journal.get(entry.path());
-        if (published != null && contents.rehashPublished(entry.path(), entry.sha256(), progress)) {
-            contents.checkOlderCopy(entry.path(), entry.sha256(), published.stamp());
-            return true;
-        }
-        // A damaged file becomes doubtful under all its names, so each turn gets another one.
-        for (int turn = 0; turn <= MAX_SOURCES; turn++) {
-            Kept own = kept.use(Names.of(entry));
-            Kept file = own == null ? link(entry) : own;
-            if (file == null) {
-                break;
-            }
-            try {
-                if (contents.hash(file, entry.path(), entry.sha256(), Trust.VERIFIED, progress) != null) {
-                    return kept.promise(entry) != Kept.NEVER;
-                }
-            } catch (StorageException e) {
-                kept.doubt(file.name());
-                contents.doubt(entry.sha256(), file.lastSeen());
-                throw e;
-            } finally {
-                kept.release(file);
-            }
-        }
-        return promiseAndRelease(linkUnregistered(entry, progress), entry) != Kept.NEVER;
-    }
-
     /** Hashes and links a kept file or one of the trash. The result is in use until it is released; null if none is intact. */
-    private @Nullable Kept linkUnregistered(FileEntry entry, LongConsumer progress) throws StorageException {
+    @Nullable
+    Kept linkUnregistered(FileEntry entry, LongConsumer progress) throws StorageException {
         Kept linked = ContentIndex.covers(entry.sizeBytes()) ? linkHashed(entry, progress) : null;
         return linked != null ? linked : takeFromTrash(entry, null, progress);
-    }
-
-    long promiseAndRelease(@Nullable Kept linked, FileEntry put) throws StorageException {
-        try {
-            return linked == null ? Kept.NEVER : kept.promise(put);
-        } finally {
-            kept.release(linked);
-        }
     }
 
     /**

@@ -41,7 +41,6 @@ import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
-import java.util.function.LongSupplier;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -79,7 +78,6 @@ public final class Store implements LocalFiles {
     /** Tests inspect the parts. */
     final StoreParts parts;
 
-    private final LongSupplier currentRound;
     private final NodeId self;
     private final Scheduler scheduler;
 
@@ -93,6 +91,7 @@ public final class Store implements LocalFiles {
     private final Lock switching;
     private final ContentInspector contents;
     private final Reuse reuse;
+    private final Holder holder;
     private final Receiver receiver;
     private final Leftovers leftovers;
     private final Publisher publisher;
@@ -105,7 +104,6 @@ public final class Store implements LocalFiles {
 
     private Store(StoreParts parts, int maxPuts) {
         this.parts = parts;
-        this.currentRound = parts.host().round();
         this.self = parts.host().self();
         this.scheduler = parts.host().scheduler();
         this.disk = parts.disk();
@@ -119,11 +117,12 @@ public final class Store implements LocalFiles {
         this.begunMillis = parts.now();
         this.contents = new ContentInspector(parts);
         this.reuse = new Reuse(parts, contents);
+        this.holder = new Holder(parts, contents, reuse);
         this.receiver = new Receiver(parts, contents, reuse);
         this.leftovers = new Leftovers(journal.appliedIndex(), Instant.ofEpochMilli(begunMillis));
         this.attributes = new ChangedAttributes(parts);
         this.publisher = new Publisher(parts, contents, reuse, leftovers, attributes);
-        this.puts = new Puts(parts, contents, reuse, maxPuts);
+        this.puts = new Puts(parts, contents, reuse, holder, maxPuts);
     }
 
     /**
@@ -522,54 +521,13 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public List<Long> hold(List<FileEntry> files, boolean mayTrust) throws StorageException {
-        List<Long> rounds = new ArrayList<>(files.size());
-        for (FileEntry file : files) {
-            long round = !mayTrust || isTrusted(file) ? kept.promise(file) : Kept.NEVER;
-            if (round < 0) {
-                round = promisePublished(file);
-            }
-            if (round < 0 && mayTrust) {
-                round = reuse.promiseAndRelease(reuse.link(file), file);
-            }
-            if (round >= 0) {
-                reuse.held(file);
-            }
-            rounds.add(round);
-        }
-        kept.sync();
-        return rounds;
+    public List<PromiseResult> promise(List<FileEntry> files, Evidence evidence) {
+        return holder.promise(files, evidence);
     }
 
     @Override
-    public boolean rehash(FileEntry entry, LongConsumer progress) throws StorageException {
-        return reuse.rehash(entry, progress);
-    }
-
-    /** Returns false for the bytes that another put has left, which need a new hash. */
-    private boolean isTrusted(FileEntry put) {
-        Kept file = kept.get(Names.of(put));
-        return file != null && (file.isPromisedTo(put) || reuse.isRegistered(file));
-    }
-
-    /** The promise gets a name of its own, because a program may replace the published file. */
-    private long promisePublished(FileEntry entry) throws StorageException {
-        // Read first: a file that loses its path after this moment is kept as if it had been promised in this round or
-        // later.
-        long before = currentRound.getAsLong();
-        PublishedFile file = contents.lookUp(entry) == Presence.HERE ? journal.get(entry.path()) : null;
-        if (file == null || !file.has(entry)) {
-            return Kept.NEVER;
-        }
-        try {
-            collector.release(
-                    kept.link(entry.path().value(), Names.of(entry), file.stamp(), entry.path(), Kept.Trust.STALE));
-            return before;
-        } catch (StorageException e) {
-            // Without hard links, the promise relies on the path. Otherwise a switch has taken the file, or the disk
-            // has failed.
-            return e.kind() == StorageException.Kind.NO_LINKS ? before : Kept.NEVER;
-        }
+    public HashedCopy hashAndPromise(FileEntry entry, LongConsumer progress) throws StorageException {
+        return holder.hashAndPromise(entry, progress);
     }
 
     @Override

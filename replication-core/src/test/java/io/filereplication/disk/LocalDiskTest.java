@@ -14,7 +14,9 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.LocalFiles.Outcome;
+import io.filereplication.store.PromiseResult;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreFixture;
 import io.filereplication.time.Deadline;
@@ -58,7 +60,7 @@ final class LocalDiskTest extends DiskContract {
         FileEntry entry = entry("d/a", CONTENT, 1);
         try (Store store = fixture.start(LocalDisk.open(root(), ReadAccess.EVERYONE, warning -> {}))) {
             store.keep(List.of(StoreFixture.receive(store, entry, CONTENT)));
-            store.hold(List.of(entry), false);
+            assertThat(store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT)).allMatch(PromiseResult::isPromised);
             Path kept = root().resolve(Names.inKept(Names.of(entry)));
             Files.setPosixFilePermissions(kept, PosixFilePermissions.fromString("rw-------"));
             fixture.manifest.register(entry);

@@ -12,6 +12,8 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.store.LocalFiles;
+import io.filereplication.store.LocalFiles.Evidence;
+import io.filereplication.store.PromiseResult.Declined;
 import io.filereplication.store.PutFile;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.testing.WatchedStore;
@@ -98,7 +100,8 @@ final class RelayTest extends FetchFixture {
 
         assertThat(store.files().open(entry.path(), entry.sha256(), entry.sizeBytes()))
                 .isInstanceOf(LocalFiles.Opening.NotHere.class);
-        assertThat(store.files().hold(List.of(entry), true)).containsExactly(-1L);
+        assertThat(store.files().promise(List.of(entry), Evidence.REGISTERED_OR_PROMISED))
+                .containsExactly(Declined.NO_VERIFIED_COPY);
     }
 
     @Test

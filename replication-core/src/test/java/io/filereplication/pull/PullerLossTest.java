@@ -13,7 +13,9 @@ import io.filereplication.Lsn;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.PendingFile;
+import io.filereplication.store.PromiseResult.Promised;
 import io.filereplication.store.StoreFixture;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -57,7 +59,8 @@ class PullerLossTest {
         node.started();
         FileEntry held = FakeManifest.entry(PATH, OLD, A, new Lsn(1, 0));
         node.files.files().keep(List.of(StoreFixture.receive(node.files.files(), held, OLD)));
-        assertThat(node.files.files().hold(List.of(held), false)).containsExactly(node.manifest.round());
+        assertThat(node.files.files().promise(List.of(held), Evidence.VERIFIED_FOR_PUT))
+                .containsExactly(new Promised(node.manifest.round()));
         node.manifest.change(List.of(PATH.value(), "never-arrives"), OLD, A, List.of());
         node.run();
         node.assertNotHere(PATH);

@@ -19,6 +19,8 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.log.NodeLog;
+import io.filereplication.store.LocalFiles.Evidence;
+import io.filereplication.store.PromiseResult.Promised;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -55,7 +57,8 @@ final class ClaimsTest {
 
     private void hold(FileEntry entry, byte[] content) throws StorageException {
         store.keep(List.of(StoreFixture.receive(store, entry, content)));
-        assertThat(store.hold(List.of(entry), false)).containsExactly(fixture.manifest.round());
+        assertThat(store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT))
+                .containsExactly(new Promised(fixture.manifest.round()));
     }
 
     /** Applies a put as the manifest does. */
@@ -126,7 +129,8 @@ final class ClaimsTest {
     void thePromiseOfAPublishedFileGetsItsOwnName() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         assertThat(disk.list(Names.KEPT)).as("a catch-up renames").isEmpty();
-        assertThat(store.hold(List.of(FIRST), true)).containsExactly(fixture.manifest.round());
+        assertThat(store.promise(List.of(FIRST), Evidence.REGISTERED_OR_PROMISED))
+                .containsExactly(new Promised(fixture.manifest.round()));
         replaceByRename(TWO);
 
         assertThat(served(store, FIRST)).isEqualTo(ONE);
@@ -466,7 +470,7 @@ final class ClaimsTest {
         store.watchKept(path -> events.add(store.isPublishable(FIRST)));
         put(store, "a", ONE);
         store.doubt(A, FIRST.sha256());
-        store.rehash(FIRST, bytes -> {});
+        store.hashAndPromise(FIRST, bytes -> {});
 
         assertThat(events).containsExactly(true, false, true, true); // the last one is the promise
     }

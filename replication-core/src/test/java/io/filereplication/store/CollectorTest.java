@@ -15,6 +15,9 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.store.LocalFiles.Evidence;
+import io.filereplication.store.LocalFiles.HashedCopy;
+import io.filereplication.store.PromiseResult.Promised;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
@@ -250,8 +253,10 @@ final class CollectorTest {
 
     private long hold(FileEntry file) {
         try {
-            assertThat(store.rehash(file, bytes -> {})).isTrue();
-            return store.hold(List.of(file), false).get(0);
+            assertThat(store.hashAndPromise(file, bytes -> {})).isNotEqualTo(HashedCopy.NONE);
+            return ((Promised) store.promise(List.of(file), Evidence.VERIFIED_FOR_PUT)
+                            .get(0))
+                    .round();
         } catch (StorageException e) {
             throw new AssertionError(e);
         }

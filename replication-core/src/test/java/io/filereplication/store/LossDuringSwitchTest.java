@@ -13,6 +13,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
+import io.filereplication.store.LocalFiles.HashedCopy;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.FutureTask;
@@ -37,7 +38,8 @@ final class LossDuringSwitchTest {
     private final StoreFixture fixture = new StoreFixture();
     private MemoryDisk disk = new MemoryDisk();
     private Store store;
-    private final FutureTask<Boolean> isIntact = new FutureTask<>(() -> store.rehash(B, bytes -> {}));
+    private final FutureTask<Boolean> isIntact =
+            new FutureTask<>(() -> store.hashAndPromise(B, bytes -> {}) != HashedCopy.NONE);
     private String awaitedStep;
     private ThrowingCallable loss;
 

@@ -15,7 +15,10 @@ import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.LocalFiles.Result;
+import io.filereplication.store.PromiseResult.Declined;
+import io.filereplication.store.PromiseResult.Promised;
 import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -201,12 +204,12 @@ final class ReceivedFileTest {
         fixture.pull(store, "a", content, 1);
         removesOnce.set(store);
 
-        List<Long> rounds = store.hold(List.of(entry), true);
+        List<PromiseResult> results = store.promise(List.of(entry), Evidence.REGISTERED_OR_PROMISED);
         fixture.now = fixture.now.plus(TrashLimits.DEFAULT.time().multipliedBy(2));
         store.collect();
 
         assertThat(disk.list(Names.KEPT)).isEmpty();
-        assertThat(rounds).containsExactly(-1L);
+        assertThat(results).containsExactly(Declined.NO_VERIFIED_COPY);
     }
 
     /** The disk reports an error although it has renamed the file. */
@@ -224,7 +227,8 @@ final class ReceivedFileTest {
         });
         fails[0] = true;
         keep(store, entry, content);
-        assertThat(store.hold(List.of(entry), true)).containsExactly(fixture.manifest.round());
+        assertThat(store.promise(List.of(entry), Evidence.REGISTERED_OR_PROMISED))
+                .containsExactly(new Promised(fixture.manifest.round()));
         fails[0] = false;
         assertThat(store.change(List.of(entry), List.of(), () -> true).files())
                 .extracting(LocalFiles.Outcome::result)

@@ -16,11 +16,15 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
+import io.filereplication.store.LocalFiles.Evidence;
+import io.filereplication.store.LocalFiles.HashedCopy;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.LocalFiles.Whole;
+import io.filereplication.store.PromiseResult.Declined;
+import io.filereplication.store.PromiseResult.Promised;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -104,7 +108,12 @@ final class ReuseTest {
     }
 
     private boolean hold(FileEntry entry) throws StorageException {
-        return store.hold(List.of(entry), true).get(0) >= 0;
+        PromiseResult result =
+                store.promise(List.of(entry), Evidence.REGISTERED_OR_PROMISED).get(0);
+        if (result == Declined.DISK_FAILED) {
+            throw new StorageException("The disk has failed");
+        }
+        return result.isPromised();
     }
 
     private void move(FileEntry from, FileEntry to) throws StorageException {
@@ -326,7 +335,7 @@ final class ReuseTest {
                 if (now.bytes("a") == null) {
                     now.watch(null);
                     assertThatCode(() -> now.delete(Names.inKept(Names.of(C)))).doesNotThrowAnyException();
-                    assertThatCode(() -> store.rehash(C, bytes -> {})).doesNotThrowAnyException();
+                    assertThatCode(() -> store.hashAndPromise(C, bytes -> {})).doesNotThrowAnyException();
                 }
             }
 
@@ -343,8 +352,8 @@ final class ReuseTest {
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
     void aLinkThatWasHashedForItsPutIsNotReplacedByAFileThatLosesItsPath(boolean restarts) throws Exception {
-        assertThat(store.rehash(B, bytes -> {})).isTrue();
-        assertThat(store.hold(List.of(B), false).get(0)).isNotNegative();
+        assertThat(store.hashAndPromise(B, bytes -> {})).isNotEqualTo(HashedCopy.NONE);
+        assertThat(store.promise(List.of(B), Evidence.VERIFIED_FOR_PUT).get(0)).isInstanceOf(Promised.class);
         FileEntry x = fixture.pull(store, "x", LARGE, 1);
         disk.rot("x", 0);
         if (restarts) {
@@ -518,7 +527,7 @@ final class ReuseTest {
         disk.rot(Names.inKept(Names.of(B)), 5);
 
         assertThat(hold(B)).as("promised without a hash").isFalse();
-        assertThat(store.rehash(B, bytes -> {})).isTrue();
+        assertThat(store.hashAndPromise(B, bytes -> {})).isNotEqualTo(HashedCopy.NONE);
         move(C, B);
 
         assertSeparateAndIntact("b");
@@ -680,7 +689,8 @@ final class ReuseTest {
         byte[] recipe = Recipe.of(List.of(parts)).array();
         FileEntry held = entry(Recipe.pathFor(target.path()).value(), recipe, 0);
         store.keep(List.of(StoreFixture.receive(store, held, recipe)));
-        assertThat(store.hold(List.of(held), false)).containsExactly(fixture.manifest.round());
+        assertThat(store.promise(List.of(held), Evidence.VERIFIED_FOR_PUT))
+                .containsExactly(new Promised(fixture.manifest.round()));
         return target;
     }
 

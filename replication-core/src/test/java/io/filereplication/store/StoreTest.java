@@ -29,6 +29,7 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.SpaceReservations;
+import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Presence;
@@ -36,6 +37,7 @@ import io.filereplication.store.LocalFiles.Removal;
 import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Whole;
+import io.filereplication.store.PromiseResult.Declined;
 import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -630,7 +632,8 @@ final class StoreTest {
             try (PendingFile file = put.finish()) {
                 assertThat(served(store, entry)).isEqualTo(TWO);
                 assertThat(store.isKept(entry)).isFalse();
-                assertThat(store.hold(List.of(entry), true)).containsExactly(-1L);
+                assertThat(store.promise(List.of(entry), Evidence.REGISTERED_OR_PROMISED))
+                        .containsExactly(Declined.NO_VERIFIED_COPY);
                 file.sync();
                 assertThat(served(store, entry)).isEqualTo(TWO);
                 assertThat(store.isKept(entry)).isTrue();

@@ -17,7 +17,9 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles.Emptied;
+import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.PromiseResult.Promised;
 import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -521,7 +523,8 @@ final class TrashTest {
     private FileEntry hold(String path, byte[] content) throws StorageException {
         FileEntry entry = entry(path, content, Instant.EPOCH);
         store.keep(List.of(StoreFixture.receive(store, entry, content)));
-        assertThat(store.hold(List.of(entry), false)).containsExactly(fixture.manifest.round());
+        assertThat(store.promise(List.of(entry), Evidence.VERIFIED_FOR_PUT))
+                .containsExactly(new Promised(fixture.manifest.round()));
         return entry;
     }
 

@@ -10,6 +10,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.store.LocalFiles.Changed;
+import io.filereplication.store.LocalFiles.HashedCopy;
 import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.LocalFiles.Result;
@@ -94,7 +95,7 @@ final class TwinsTest {
         store.collect();
         assertThat(onDisk()).isEqualTo(Map.of(first, "one"));
         assertThat(served(store, published)).isEqualTo(bytes("one"));
-        assertThat(store.rehash(blocked, bytes -> {})).isTrue();
+        assertThat(store.hashAndPromise(blocked, bytes -> {})).isNotEqualTo(HashedCopy.NONE);
         assertThat(served(store, blocked)).isEqualTo(bytes("two"));
 
         store.remove(deregister(first));
@@ -168,7 +169,7 @@ final class TwinsTest {
         restart();
         assertThat(onDisk()).isEqualTo(Map.of(first, "one"));
         assertThat(store.lookUp(blocked)).isEqualTo(Presence.ABSENT);
-        assertThat(store.rehash(blocked, bytes -> {})).isTrue();
+        assertThat(store.hashAndPromise(blocked, bytes -> {})).isNotEqualTo(HashedCopy.NONE);
         assertThat(served(store, blocked)).isEqualTo(bytes("two"));
     }
 
@@ -239,7 +240,7 @@ final class TwinsTest {
         FileEntry moved = StoreFixture.entry("A", large, ++index);
         fixture.manifest.register(moved);
 
-        store.rehash(old, hashed -> change(deregister("a"), moved));
+        store.hashAndPromise(old, hashed -> change(deregister("a"), moved));
 
         assertThat(onDisk()).containsOnlyKeys("A");
         assertThat(store.page(null, 10)).extracting(PublishedFile::entry).containsExactly(moved);

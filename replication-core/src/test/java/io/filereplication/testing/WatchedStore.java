@@ -72,7 +72,8 @@ public final class WatchedStore implements AutoCloseable {
     private @Nullable Object call(Object proxy, Method method, Object @Nullable [] arguments) throws Throwable {
         String name = method.getName();
         if (method.getExceptionTypes().length > 0
-                || List.of("keep", "publish", "change").contains(name)) {
+                || List.of("keep", "publish", "change").contains(name)
+                || (name.equals("promise") && arguments != null && !List.of().equals(arguments[0]))) {
             hook.accept(name);
             StorageException failure = failures.remove(name);
             if (arguments != null && name.equals("verify")) {
