@@ -17,6 +17,7 @@ public final class Benchmarks {
             "sync",
             "move",
             "ingest",
+            "ingest-links",
             "latency",
             "views",
             "links",
@@ -49,9 +50,13 @@ public final class Benchmarks {
                     continue;
                 }
                 Report report = new Report(name, Instant.now(), Machine.here(), System.out);
-                run(name, workspace, report, quick);
-                report.end();
-                System.out.println(report.write(target.resolve("benchmarks")));
+                try {
+                    run(name, workspace, report, quick);
+                } finally {
+                    // A late failure must not discard the finished rows.
+                    report.end();
+                    System.out.println(report.write(target.resolve("benchmarks")));
+                }
             }
         }
         // Does not wait for threads that Ratis has left behind.
@@ -68,7 +73,8 @@ public final class Benchmarks {
             case "sync" -> new SyncBenchmark(workspace, report, quick).run();
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
             case "move" -> new MoveBenchmark(workspace, report, quick).run();
-            case "ingest" -> new IngestBenchmark(workspace, report, quick).run();
+            case "ingest" -> IngestBenchmark.run(workspace, report, IngestSettings.onLoopback(quick));
+            case "ingest-links" -> IngestBenchmark.run(workspace, report, IngestSettings.behindLinks(quick));
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "views" -> new ViewsBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();

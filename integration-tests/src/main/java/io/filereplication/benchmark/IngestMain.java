@@ -21,23 +21,27 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Queue;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 
-/** One server of an {@link IngestGroup}: {@code IngestMain DIRECTORY KIND SELF PEER...}. The first peer leads and writes. */
+/** One server of an {@link IngestGroup}: {@code IngestMain DIRECTORY KIND SELF PEER...}. The first peer leads. */
 final class IngestMain {
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(7, 7));
 
@@ -45,10 +49,15 @@ final class IngestMain {
     private final Server server;
     private final ExecutorService writers = Executors.newCachedThreadPool();
     private final List<Path> sources = new ArrayList<>();
+    private final List<Future<?>> running = new ArrayList<>();
+    private final Queue<Long> latencyNanos = new ConcurrentLinkedQueue<>();
+    private final AtomicInteger writtenFiles = new AtomicInteger();
+    private volatile boolean isStopped;
 
     /** A way to bring a file into the directory {@code files} of each server. Thread-safe. */
     interface Server {
-        boolean isReady() throws IOException;
+        /** True if this server has caught up, and follows this leader. */
+        boolean isReady(RaftPeerId leader) throws IOException;
 
         void put(String name, Path source, boolean isStream) throws Exception;
 
@@ -78,10 +87,24 @@ final class IngestMain {
         MemoryPeaks memory = new MemoryPeaks();
         var system = (UnixOperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
         ChildProcess.serve(replies, words -> switch (words.get(0)) {
-            case "ready" -> Boolean.toString(server.isReady());
+            case "ready" -> Boolean.toString(server.isReady(peers.get(0).getId()));
             case "prepare" -> main.prepare(Integer.parseInt(words.get(1)), Integer.parseInt(words.get(2)));
-            case "write" ->
-                main.write(words.get(1), Integer.parseInt(words.get(2)), Boolean.parseBoolean(words.get(3)));
+            case "start" ->
+                main.start(words.get(1), Integer.parseInt(words.get(2)), Boolean.parseBoolean(words.get(3)));
+            case "reset" -> {
+                main.latencyNanos.clear();
+                yield "ok";
+            }
+            case "stop" -> {
+                main.isStopped = true;
+                yield "ok";
+            }
+            case "await" -> main.awaitWriters();
+            case "files" -> main.writtenFiles.toString();
+            case "packet" -> {
+                ((RatisChain) server).setPacketBytes(Integer.parseInt(words.get(1)));
+                yield "ok";
+            }
             case "clear" -> {
                 server.clear();
                 yield "ok";
@@ -104,6 +127,9 @@ final class IngestMain {
 
     /** Creates a source for each writer. The sources are synced, so that their writeback is not timed. */
     private String prepare(int writerCount, int fileBytes) throws IOException {
+        if (sources.size() == writerCount && Files.size(sources.get(0)) == fileBytes) {
+            return "ok";
+        }
         byte[] noise = new byte[64 << 10];
         sources.clear();
         for (int i = 0; i < writerCount; i++) {
@@ -120,27 +146,42 @@ final class IngestMain {
         return "ok";
     }
 
-    /** Returns the median and the maximum latency of the puts, in nanoseconds. */
-    private String write(String prefix, int files, boolean isStream) throws Exception {
-        long[] nanos = new long[files];
+    /** Starts a writer for each source. The files are numbered from 0 without gaps. */
+    private String start(String prefix, int maxFiles, boolean isStream) {
+        running.clear();
+        latencyNanos.clear();
+        writtenFiles.set(0);
+        isStopped = false;
         AtomicInteger next = new AtomicInteger();
-        List<Future<?>> running = new ArrayList<>();
         for (Path source : sources) {
             running.add(writers.submit(() -> {
-                for (int i = next.getAndIncrement(); i < files; i = next.getAndIncrement()) {
-                    // A node would copy a known content from its own disk.
-                    Files.writeString(source, prefix + i, StandardOpenOption.WRITE);
-                    long begun = System.nanoTime();
-                    server.put(prefix + i, source, isStream);
-                    nanos[i] = System.nanoTime() - begun;
+                for (int i = next.getAndIncrement(); i < maxFiles; i = next.getAndIncrement()) {
+                    put(prefix + i, source, isStream);
+                    if (isStopped) {
+                        break;
+                    }
                 }
                 return source;
             }));
         }
+        return "ok";
+    }
+
+    private void put(String name, Path source, boolean isStream) throws Exception {
+        // A node would copy a known content from its own disk.
+        Files.writeString(source, name + "\n", StandardOpenOption.WRITE);
+        long startNanos = System.nanoTime();
+        server.put(name, source, isStream);
+        latencyNanos.add(System.nanoTime() - startNanos);
+        writtenFiles.incrementAndGet();
+    }
+
+    /** Returns the latency of each put, in nanoseconds. */
+    private String awaitWriters() throws Exception {
         for (Future<?> writer : running) {
             writer.get(IngestGroup.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         }
-        return Result.quantile(nanos, 0.5) + " " + Result.quantile(nanos, 1);
+        return latencyNanos.stream().map(String::valueOf).collect(Collectors.joining(" "));
     }
 
     /** An application's server with the plugin. */
@@ -151,6 +192,7 @@ final class IngestMain {
             Path secret = Files.writeString(directory.resolve("secret"), "5a".repeat(32));
             Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
             properties.set(FileReplicationConfigKeys.Trash.TIME_KEY, "0s");
+            properties.setBoolean(FileReplicationConfigKeys.INSECURE_NETWORK_KEY, true);
             server = FileReplicationServer.newBuilder()
                     .setServerId(self.getId())
                     .setGroup(group)
@@ -162,7 +204,12 @@ final class IngestMain {
         }
 
         @Override
-        public boolean isReady() {
+        public boolean isReady(RaftPeerId leader) throws IOException {
+            for (RaftGroupId id : server.server().getGroupIds()) {
+                if (!leader.equals(server.server().getDivision(id).getInfo().getLeaderId())) {
+                    return false;
+                }
+            }
             return server.group(GROUP).fullyCaughtUp();
         }
 
@@ -182,11 +229,12 @@ final class IngestMain {
             FileReplication files = server.files(GROUP);
             files.awaitCurrent().get(IngestGroup.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
             List<FileEntry> all = files.list("", null, 1_000);
-            if (!all.isEmpty()) {
+            while (!all.isEmpty()) {
                 try (FileChange change = files.change()) {
                     all.forEach(file -> change.delete(file.path()));
                     change.commit();
                 }
+                all = files.list("", all.get(all.size() - 1).path(), 1_000);
             }
         }
     }

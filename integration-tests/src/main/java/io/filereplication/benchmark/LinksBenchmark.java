@@ -21,6 +21,7 @@ final class LinksBenchmark {
     /** The default of the AWS command line. */
     private static final long PART_BYTES = 8 << 20;
 
+    private static final int BURST_KIB = 256;
     private static final int TREE_FILES = 2_000;
     private static final int COMMITS_PER_SECOND = 50;
     private static final int IDLE_SECONDS = 5;
@@ -49,7 +50,7 @@ final class LinksBenchmark {
         report.add(Result.once("limit_s", "s", "", limitSeconds(settings.bytes())));
         boolean hasSyncthing = settings.rows().contains(Row.SYNCTHING) && SyncthingGroup.isInstalled();
         for (int size : settings.nodes()) {
-            try (ShapedNetwork network = new ShapedNetwork(workspace)) {
+            try (ShapedNetwork network = new ShapedNetwork(workspace, BURST_KIB)) {
                 for (int i = 0; i < size; i++) {
                     network.addHost(settings.mbit());
                 }

@@ -47,7 +47,7 @@ record LinksSettings(Set<Row> rows, List<Integer> nodes, int mbit, long bytes) {
         return value.isEmpty() ? otherwise : value;
     }
 
-    private static Stream<String> words(String key, String otherwise) {
+    static Stream<String> words(String key, String otherwise) {
         return Stream.of(property(key, otherwise).split(",", -1));
     }
 

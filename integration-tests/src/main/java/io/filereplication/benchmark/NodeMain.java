@@ -86,15 +86,16 @@ final class NodeMain {
                 .build();
     }
 
-    /** The directory and the loopback addresses of a Ratis server that a benchmark builds itself. */
+    /** The directory and the addresses of a Ratis server that a benchmark builds itself. */
     static RaftProperties serverProperties(Path directory, RaftPeer self) {
         RaftProperties properties = new RaftProperties();
         RaftServerConfigKeys.setStorageDir(
                 properties, List.of(directory.resolve("raft").toFile()));
-        GrpcConfigKeys.Server.setHost(properties, LOOPBACK);
+        String host = self.getAddress().split(":", -1)[0];
+        GrpcConfigKeys.Server.setHost(properties, host);
         GrpcConfigKeys.Server.setPort(
                 properties, NetUtils.createSocketAddr(self.getAddress()).getPort());
-        NettyConfigKeys.DataStream.setHost(properties, LOOPBACK);
+        NettyConfigKeys.DataStream.setHost(properties, host);
         NettyConfigKeys.DataStream.setPort(
                 properties,
                 NetUtils.createSocketAddr(self.getDataStreamAddress()).getPort());

@@ -12,6 +12,8 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.security.MessageDigest;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
@@ -28,6 +30,7 @@ import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.RoutingTable;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
@@ -36,17 +39,16 @@ import org.apache.ratis.util.TimeDuration;
 
 /**
  * The alternative of the benchmark {@code ingest}: a server without the plugin, which sends files with Ratis's write
- * stream along a chain. Each server hashes, syncs and renames each file.
+ * stream along a chain that starts at this server. Each server hashes, syncs and renames each file.
  */
 final class RatisChain implements IngestMain.Server {
-    private static final int PACKET_BYTES = 1 << 20;
-    private static final int MAX_PACKETS_IN_FLIGHT = 16;
+    private static final int MAX_BYTES_IN_FLIGHT = 16 << 20;
 
     private final Path files;
     private final RaftServer.Division division;
-    private final RaftPeer first;
     private final RaftClient client;
     private final RoutingTable chain;
+    private volatile int packetBytes = 1 << 20;
 
     RatisChain(Path files, RaftPeer self, RaftGroupId id, List<RaftPeer> peers, RaftProperties properties)
             throws IOException {
@@ -63,22 +65,28 @@ final class RatisChain implements IngestMain.Server {
                 .build();
         server.start();
         division = server.getDivision(id);
-        first = peers.get(0);
         client = RaftClient.newBuilder()
                 .setRaftGroup(group)
                 .setProperties(properties)
-                .setPrimaryDataStreamServer(first)
+                .setPrimaryDataStreamServer(self)
                 .build();
         RoutingTable.Builder routes = RoutingTable.newBuilder();
-        for (int i = 1; i < peers.size(); i++) {
-            routes.addSuccessor(peers.get(i - 1).getId(), peers.get(i).getId());
+        List<RaftPeerId> order =
+                new ArrayList<>(peers.stream().map(RaftPeer::getId).toList());
+        Collections.rotate(order, -order.indexOf(self.getId()));
+        for (int i = 1; i < order.size(); i++) {
+            routes.addSuccessor(order.get(i - 1), order.get(i));
         }
         chain = routes.build();
     }
 
+    void setPacketBytes(int bytes) {
+        packetBytes = bytes;
+    }
+
     @Override
-    public boolean isReady() {
-        return first.getId().equals(division.getInfo().getLeaderId())
+    public boolean isReady(RaftPeerId leader) {
+        return leader.equals(division.getInfo().getLeaderId())
                 && division.getInfo().getLastAppliedIndex() >= 0;
     }
 
@@ -88,12 +96,12 @@ final class RatisChain implements IngestMain.Server {
         DataStreamOutput out = client.getDataStreamApi().stream(StandardCharsets.UTF_8.encode(name), chain);
         Queue<CompletableFuture<DataStreamReply>> inFlight = new ArrayDeque<>();
         long size = Files.size(source);
-        for (long offset = 0; offset < size; offset += PACKET_BYTES) {
-            if (inFlight.size() == MAX_PACKETS_IN_FLIGHT) {
+        for (long offset = 0; offset < size; offset += packetBytes) {
+            if (inFlight.size() == MAX_BYTES_IN_FLIGHT / packetBytes) {
                 requireSuccess(inFlight.remove().join());
             }
             inFlight.add(out.writeAsync(
-                    source.toFile(), offset, Math.min(PACKET_BYTES, size - offset), StandardWriteOption.FLUSH));
+                    source.toFile(), offset, Math.min(packetBytes, size - offset), StandardWriteOption.FLUSH));
         }
         inFlight.add(out.closeAsync());
         for (CompletableFuture<DataStreamReply> reply : inFlight) {

@@ -29,7 +29,7 @@ final class Report {
         this.table = table;
         table.printf(Locale.ROOT, "%n%s, %s, %s%n", benchmark, this.date, machine);
         table.printf(
-                Locale.ROOT, "%-44s %14s %14s %14s %5s  %-7s %s%n", "", "median", "min", "max", "runs", "unit", "goal");
+                Locale.ROOT, "%-50s %14s %14s %14s %5s  %-7s %s%n", "", "median", "min", "max", "runs", "unit", "goal");
     }
 
     /** Adds a line about the setup, such as a version. */
@@ -42,7 +42,7 @@ final class Report {
         results.add(result);
         table.printf(
                 Locale.ROOT,
-                "%-44s %14s %14s %14s %5d  %-7s %s%n",
+                "%-50s %14s %14s %14s %5d  %-7s %s%n",
                 result.name(),
                 number(result.value()),
                 number(result.min()),

@@ -82,7 +82,7 @@ record S3Settings(
         return selected;
     }
 
-    private static int number(String key, int otherwise, int max) {
+    static int number(String key, int otherwise, int max) {
         String value = System.getProperty(key, "");
         return value.isEmpty() ? otherwise : LinksSettings.number(key, value, 1, max);
     }

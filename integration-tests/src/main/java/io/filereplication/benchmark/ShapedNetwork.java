@@ -26,12 +26,14 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
     private static final int SENT_COLUMN = 8;
 
     private final Workspace workspace;
+    private final int burstKib;
     private final Process networkSwitch;
     private final List<Process> hosts = new ArrayList<>();
 
-    /** Creates a switch without hosts. */
-    ShapedNetwork(Workspace workspace) throws IOException, InterruptedException {
+    /** Creates a switch without hosts. An idle link lets {@code burstKib} pass without delay. */
+    ShapedNetwork(Workspace workspace, int burstKib) throws IOException, InterruptedException {
         this.workspace = workspace;
+        this.burstKib = burstKib;
         this.networkSwitch = newNamespace(workspace);
         run(networkSwitch, "ip link add name switch0 up type bridge");
     }
@@ -46,7 +48,8 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
             return true;
         } catch (IOException e) {
             System.err.println(
-                    "Network namespaces need root: links is left out, and s3 runs on loopback. " + e.getMessage());
+                    "Network namespaces need root: links and ingest-links are left out, and s3 runs on loopback. "
+                            + e.getMessage());
             return false;
         }
     }
@@ -82,7 +85,7 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
 
     /** Sets the rate of a host's link. */
     void limit(int number, double mbit) throws IOException, InterruptedException {
-        String bucket = " root tbf rate " + Math.round(mbit * 1_000) + "kbit burst 256k latency 20ms";
+        String bucket = " root tbf rate " + Math.round(mbit * 1_000) + "kbit burst " + burstKib + "k latency 20ms";
         run(networkSwitch, "tc qdisc replace dev port" + number + bucket);
         run(hosts.get(number), "tc qdisc replace dev eth0" + bucket);
     }

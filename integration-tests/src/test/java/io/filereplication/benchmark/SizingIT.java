@@ -56,12 +56,13 @@ class SizingIT {
                 "-XX:ActiveProcessorCount=" + Integer.getInteger("sizing.processors", 2),
                 "-Djava.io.tmpdir=" + directory);
         try (Workspace workspace = Workspace.create(directory)) {
-            IngestGroup group = new IngestGroup(workspace, IngestGroup.Kind.PLUGIN, options);
-            assertWithin(allowedBytes, group.write(new Load(20 * MIB, WRITERS, WRITERS), false));
-            assertWithin(allowedBytes, group.write(new Load(3 * MIB, WRITERS, WRITERS), true));
+            IngestGroup group = new IngestGroup(workspace, IngestGroup.Kind.PLUGIN, options, Hosts.LOOPBACK, 3);
+            group.awaitReady();
+            assertWithin(allowedBytes, group.write(new Load(20 * MIB, WRITERS, false), WRITERS, false));
+            assertWithin(allowedBytes, group.write(new Load(3 * MIB, WRITERS, false), WRITERS, true));
             long descriptors = group.descriptors();
 
-            assertWithin(allowedBytes, group.write(new Load(20_000, SMALL_FILES, WRITERS), true));
+            assertWithin(allowedBytes, group.write(new Load(20_000, WRITERS, false), SMALL_FILES, true));
 
             assertThat(group.descriptors())
                     .isLessThan(descriptors + SMALL_FILES / 2)
