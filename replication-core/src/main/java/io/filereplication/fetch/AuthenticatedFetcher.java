@@ -47,7 +47,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     private final String name;
     private final NodeLog log;
     private final PeerFailureLog failureLog;
-    /** True while a striped fetch has the wide window. One at a time has it, so that the memory does not grow with the workers. */
+    /**
+     * True while a striped fetch uses the enlarged request window. Only one fetch at a time may use it, so that memory
+     * does not grow with the number of workers.
+     */
     private final AtomicBoolean hasWideWindow = new AtomicBoolean();
 
     private volatile boolean closed;
@@ -89,11 +92,11 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         CancellableWait waiting = new CancellableWait(
                 scheduler,
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
-        FetchRun run = new FetchRun(peer, files, null, this::leftOut, sessions, config, incoming, waiting);
+        FetchRun run = new FetchRun(peer, files, null, this::onPeerLeftOut, sessions, config, incoming, waiting);
         FetchException end;
         try {
-            // Bytes are paid for after they have arrived. Fetches that begin in debt and are cancelled could starve all
-            // others.
+            // Waits until the bandwidth limit is no longer exceeded. Bytes are charged after they arrive, so without
+            // this wait, fetches that are cancelled repeatedly could starve all others.
             waiting.forBandwidth(incoming, peer, 0);
             Stripes stripes = items.get(0).stripes();
             if (stripes != null && items.size() == 1) {
@@ -116,7 +119,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
                 }
             }
         }
-        judge(peer, run.hasResponded(), failures);
+        updateHealth(peer, run.hasResponded(), failures);
         return outcomes;
     }
 
@@ -126,7 +129,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         boolean isWide = hasWideWindow.compareAndSet(false, true);
         try {
             stripes.setWindow(isWide);
-            new FetchRun(peer, file, stripes, this::leftOut, sessions, config, incoming, waiting).run();
+            new FetchRun(peer, file, stripes, this::onPeerLeftOut, sessions, config, incoming, waiting).run();
         } finally {
             if (isWide) {
                 hasWideWindow.set(false);
@@ -137,17 +140,17 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         }
     }
 
-    private void leftOut(NodeId peer, FetchException reason) {
+    private void onPeerLeftOut(NodeId peer, FetchException reason) {
         LOG.debug("{}: the other peers send the ranges of {}: {}", name, peer, reason.getMessage());
-        judge(peer, false, List.of(reason));
+        updateHealth(peer, false, List.of(reason));
     }
 
     /** Updates the health of the peer from its failures. Failures of this node's disk and cancellations say nothing about the peer. */
-    private void judge(NodeId peer, boolean responded, List<FetchException> failures) {
+    private void updateHealth(NodeId peer, boolean responded, List<FetchException> failures) {
         FetchException failedAuthentication = null;
         FetchException failed = null;
         boolean busy = false;
-        boolean lacks = false;
+        boolean lacksFile = false;
         for (FetchException reason : failures) {
             if (reason.kind() == FetchException.Kind.AUTHENTICATION) {
                 failedAuthentication = reason;
@@ -156,9 +159,9 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
                 failed = reason;
             }
             busy |= reason.kind() == FetchException.Kind.BUSY;
-            lacks |= reason.kind() == FetchException.Kind.FILE_NOT_ON_PEER;
+            lacksFile |= reason.kind() == FetchException.Kind.FILE_NOT_ON_PEER;
         }
-        if (lacks) {
+        if (lacksFile) {
             health.lackedFile(peer);
         }
         if (failedAuthentication != null) {
@@ -194,7 +197,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             ClientSession session = sessions.session(peer, waiting.atMost(peer, config.silenceLimit()));
             ClientSession.Request request = session.request(List.of(WantedRange.of(entry, offset, length)));
             try (Exchange exchange = sessions.send(peer, session, request, Lane.of(length))) {
-                return drop(peer, exchange, waiting);
+                return discardResponse(peer, exchange, waiting);
             }
         } catch (WireException e) {
             return false;
@@ -208,7 +211,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /** Reads a response without using its bytes. Returns false if it is a rejection, falls silent, or is not complete within the progress timeout. */
-    private boolean drop(NodeId peer, Exchange exchange, CancellableWait waiting)
+    private boolean discardResponse(NodeId peer, Exchange exchange, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
         long until = waiting.nanoTime() + config.progressTimeout().toNanos();
         while (!exchange.isOver()) {
@@ -235,7 +238,8 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         if (reply instanceof ResponseMessage.AllRejected all
                 && all.code() == RefusalCode.MALFORMED
                 && files.stream().anyMatch(FileToHold::mayTrust)) {
-            // Builds up to 0.3.0 do not know the flag, and trust their files without it.
+            // Releases up to 0.3.0 reject the mayTrust flag. They always trust their local copies, so the request is
+            // repeated without it.
             return hold(peer, files.stream().map(FileToHold::plain).toList());
         }
         throw rejected(peer, "to hold " + files.size() + " files", reply);
@@ -264,10 +268,11 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /** Sends a request whose response is a single message. Records an unreachable peer in {@link PeerHealth} and the log. */
-    private ResponseMessage callAndRecordFailure(NodeId peer, Function<ClientSession, ClientSession.Request> made)
+    private ResponseMessage callAndRecordFailure(
+            NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory)
             throws FetchException, InterruptedException {
         try {
-            ResponseMessage reply = call(peer, made);
+            ResponseMessage reply = call(peer, requestFactory);
             failureLog.responded(peer);
             return reply;
         } catch (FetchException e) {
@@ -282,18 +287,18 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /** Sends one request, and returns the first message of its response. */
-    private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> made)
+    private ResponseMessage call(NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory)
             throws FetchException, InterruptedException {
         CancellableWait waiting = new CancellableWait(scheduler, () -> closed);
         try {
             try {
-                return call(peer, made, waiting);
+                return call(peer, requestFactory, waiting);
             } catch (WireException e) {
                 if (e.kind() != WireException.Kind.SESSION_REJECTED) {
                     throw e;
                 }
                 // The peer may have restarted, for example. The retry opens a new session.
-                return call(peer, made, waiting);
+                return call(peer, requestFactory, waiting);
             }
         } catch (WireException e) {
             throw FetchFailures.broken(peer, e);
@@ -301,10 +306,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     private ResponseMessage call(
-            NodeId peer, Function<ClientSession, ClientSession.Request> made, CancellableWait waiting)
+            NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
         ClientSession session = sessions.session(peer, waiting);
-        try (Exchange exchange = sessions.send(peer, session, made.apply(session), Lane.SMALL)) {
+        try (Exchange exchange = sessions.send(peer, session, requestFactory.apply(session), Lane.SMALL)) {
             ResponseMessage reply =
                     exchange.next(waiting, config.acknowledgementTimeout().toNanos());
             if (reply == null) {
