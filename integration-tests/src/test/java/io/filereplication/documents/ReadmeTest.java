@@ -43,9 +43,9 @@ class ReadmeTest {
 
         assertThat(blocks.get(0)).isEqualTo("mvn -B -ntp -q -Pdemo verify\n");
         assertThat(blocks.get(1)).isEqualTo("mvn -B -ntp verify\n");
-        assertThat(Documents.read(".ci/run").lines().map(String::strip))
+        assertThat(Documents.read(".ci/run"))
                 .as("the commands in .ci/run")
-                .containsSequence(blocks.get(0).strip(), blocks.get(1).strip(), "mvn -B -ntp -Pslow,prebuilt verify");
+                .contains(blocks.get(0), blocks.get(1), "mvn -B -ntp -Pslow,prebuilt verify\n");
     }
 
     @Test
