@@ -380,6 +380,9 @@
         <simulation.class>SimulationMain</simulation.class>
         <simulation.members>3,5,10,20,50</simulation.members>
         <simulation.mb>200</simulation.mb>
+        <simulation.files>1</simulation.files>
+        <simulation.mbit>100</simulation.mbit>
+        <simulation.voters>100</simulation.voters>
         <simulation.first>1</simulation.first>
         <simulation.seeds>500</simulation.seeds>
         <simulation.told>false</simulation.told>
@@ -407,7 +410,7 @@
                   <executable>${java.home}/bin/java</executable>
                   <inheritIo>true</inheritIo>
                   <classpathScope>test</classpathScope>
-                  <commandlineArgs>${test.memory} -Xmn100m -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000 -XX:-OmitStackTraceInFastThrow -Dsimulation.first=${simulation.first} -Dsimulation.seeds=${simulation.seeds} -Dsimulation.members=${simulation.members} -Dsimulation.mb=${simulation.mb} -Dsimulation.told=${simulation.told} -Dsimulation.hashes=${simulation.hashes} -Dsimulation.moves=${simulation.moves} -Dsimulation.callers=${simulation.callers} -Dsimulation.stalls=${simulation.stalls} -Dsimulation.placements=${simulation.placements} -Dsimulation.removals=${simulation.removals} -Dorg.slf4j.simpleLogger.log.io.filereplication=${simulation.log} -classpath %classpath io.filereplication.simulation.${simulation.class}</commandlineArgs>
+                  <commandlineArgs>${test.memory} -Xmn100m -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000 -XX:-OmitStackTraceInFastThrow -Dsimulation.first=${simulation.first} -Dsimulation.seeds=${simulation.seeds} -Dsimulation.members=${simulation.members} -Dsimulation.mb=${simulation.mb} -Dsimulation.files=${simulation.files} -Dsimulation.mbit=${simulation.mbit} -Dsimulation.voters=${simulation.voters} -Dsimulation.told=${simulation.told} -Dsimulation.hashes=${simulation.hashes} -Dsimulation.moves=${simulation.moves} -Dsimulation.callers=${simulation.callers} -Dsimulation.stalls=${simulation.stalls} -Dsimulation.placements=${simulation.placements} -Dsimulation.removals=${simulation.removals} -Dorg.slf4j.simpleLogger.log.io.filereplication=${simulation.log} -classpath %classpath io.filereplication.simulation.${simulation.class}</commandlineArgs>
                 </configuration>
               </execution>
             </executions>
