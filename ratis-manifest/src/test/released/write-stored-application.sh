@@ -4,6 +4,7 @@
 #   write-stored-application.sh JAR ARCHIVE
 # Both groups have snapshots and an open log segment. The file group has published files, and a replaced and a deleted one in the trash.
 # n1 also has a further group with one file. n2 has deleted such a group, and n3 has removed only the file group of one.
+# n2 has also deleted a group that it shared with n1, and still serves its files.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
@@ -23,8 +24,10 @@ for node in n1 n2 n3; do
     [ -n "$(find $node -maxdepth 1 -name 'group-*')" ]
     [ "$(find $node/raft -path '*/sm/snapshot.*' -printf '%h\n' | sort -u | wc -l)" -ge 2 ]
 done
-[ "$(find n?/groups -name further.txt | wc -l)" = 3 ]
-[ "$(find n2/raft -name file-group | wc -l)" = 2 ]
+[ "$(find n?/groups -name further.txt | wc -l)" = 5 ]
+[ "$(find n2/raft -name file-group | wc -l)" = 3 ]
+[ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 2 ]
+[ "$(grep -l state=UNUSED n2/raft/*.members | wc -l)" = 1 ]
 [ -n "$(find n3/raft -maxdepth 1 -name '*.removed')" ]
 [ -z "$(grep -rlF "$work" n1 n2 n3)" ] # no path of this machine
 tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 | gzip -9 > "$archive"

@@ -65,10 +65,12 @@ final class StoredApplication implements AutoCloseable {
                     .toList());
     /** A further group, which only n1 has. */
     static final RaftGroupId FURTHER = RaftGroupId.valueOf(new UUID(41, 2));
-    /** Since 0.6.0: n2 has deleted this group with its directory, which has left the file group's log behind. */
+    /** Since 0.6.0: n2 has deleted this group with its directory, but still has the file group's log. */
     static final RaftGroupId DELETED = RaftGroupId.valueOf(new UUID(41, 3));
     /** Since 0.6.0: n3 has this group, but has removed its file group, whose directory was set aside. */
     static final RaftGroupId WITHOUT_FILE_GROUP = RaftGroupId.valueOf(new UUID(41, 4));
+    /** Since 0.7.0: n2 has deleted this group, but keeps serving its files, because n1 needs it for a quorum. */
+    static final RaftGroupId STILL_SERVED = RaftGroupId.valueOf(new UUID(41, 5));
 
     static final String LARGE = "a large file\n".repeat(200_000);
     static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
@@ -129,6 +131,11 @@ final class StoredApplication implements AutoCloseable {
         RaftGroupId leftBehind = all.get(1).addGroupWithFile(DELETED);
         all.get(1).deleteGroup(DELETED);
         all.get(2).deleteGroup(all.get(2).addGroupWithFile(WITHOUT_FILE_GROUP));
+        all.get(0).addGroup(STILL_SERVED, List.of("n1", "n2"));
+        all.get(1).addGroup(STILL_SERVED, List.of("n1", "n2"));
+        all.get(0).putFurtherFile(STILL_SERVED);
+        all.get(1).files(STILL_SERVED).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
+        all.get(1).deleteGroup(STILL_SERVED);
         all.get(0).put("large.bin", LARGE, HOT);
         all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
         all.get(2).put("deleted.txt", "a deleted file", HOT);
@@ -146,7 +153,8 @@ final class StoredApplication implements AutoCloseable {
         for (String id : IDS) {
             await("the trash of " + id, () -> trashed(home.resolve(id)) >= 2);
         }
-        await("the stop of " + leftBehind, () -> !all.get(1).serves(leftBehind));
+        Path setAside = home.resolve("n2/raft/" + leftBehind.getUuid() + ".removed");
+        await(setAside.toString(), () -> Files.exists(setAside));
     }
 
     private static void await(String subject, Callable<Boolean> condition) throws Exception {
@@ -161,29 +169,31 @@ final class StoredApplication implements AutoCloseable {
 
     /** Adds a group whose only member is this server. */
     void addGroup(RaftGroupId group) throws IOException {
-        RaftPeerId id = server.server().getId();
-        server.server()
-                .groupManagement(GroupManagementRequest.newAdd(
-                        ClientId.randomId(), id, 1, RaftGroup.valueOf(group, GROUP.getPeer(id)), true));
+        addGroup(group, List.of(server.server().getId().toString()));
+    }
+
+    private void addGroup(RaftGroupId group, List<String> members) throws IOException {
+        List<RaftPeer> peers = members.stream().map(RaftPeerId::valueOf).map(GROUP::getPeer).toList();
+        RaftServer raft = server.server();
+        raft.groupManagement(GroupManagementRequest.newAdd(ClientId.randomId(), raft.getId(), 1, RaftGroup.valueOf(group, peers), true));
     }
 
     /** Returns the id of the file group. */
     private RaftGroupId addGroupWithFile(RaftGroupId group) throws Exception {
         addGroup(group);
+        putFurtherFile(group);
+        return server.group(group).id();
+    }
+
+    private void putFurtherFile(RaftGroupId group) throws Exception {
         files(group).put(FilePath.of("further.txt"), source("a further file"), Attributes.NONE);
         files(group).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
-        return server.group(group).id();
     }
 
     private void deleteGroup(RaftGroupId group) throws IOException {
         RaftServer raft = server.server();
         raft.groupManagement(
                 GroupManagementRequest.newRemove(ClientId.randomId(), raft.getId(), 1, group, true, false));
-    }
-
-    boolean serves(RaftGroupId group) {
-        return StreamSupport.stream(server.server().getGroupIds().spliterator(), false)
-                .anyMatch(group::equals);
     }
 
     private static long trashed(Path node) throws IOException {

@@ -65,6 +65,7 @@ class StoredDataTest {
 
     private static final Pattern BEFORE_REMOVED_GROUPS = Pattern.compile("application-0\\.[45]\\.");
 
+    private static final Pattern BEFORE_STORED_MEMBERS = Pattern.compile("application-0\\.([45]\\.|6\\.0-145e5e72)");
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
 
@@ -145,6 +146,9 @@ class StoredDataTest {
                 assertHasFurtherFile(n3, "n3", StoredApplication.WITHOUT_FILE_GROUP);
                 n2.addGroup(StoredApplication.DELETED);
                 assertHasFurtherFile(n2, "n2", StoredApplication.DELETED);
+            }
+            if (!BEFORE_STORED_MEMBERS.matcher(archive.getFileName().toString()).lookingAt()) {
+                assertHasFurtherFile(n1, "n1", StoredApplication.STILL_SERVED);
             }
 
             try (FileChange change = n2.files().change()) {
