@@ -60,7 +60,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         ROLE_DIFFERS("listeners"),
         DUPLICATE_ID("two-processes-use-one-node-id"),
         BUILD_TOO_OLD("a-node-needs-a-newer-build"),
-        SNAPSHOT_TRANSFER_DIFFERS("rolling-upgrade"),
+        SNAPSHOT_TRANSFER_DIFFERS("the-leader-transfers-snapshots-differently"),
         WORKAROUND_OFF("a-workaround-for-ratis-is-off"),
         S3_KEYS_REJECTED("the-file-of-s3-keys-is-rejected"),
         RECOVERY_INTERRUPTED("recover-from-the-permanent-loss-of-the-quorum"),
@@ -77,7 +77,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
             this.section = section;
         }
 
-        /** The anchor of the section in docs/runbook.md or docs/operations.md. A stand-alone node serves both as {@code /runbook}. */
+        /** The anchor of the section in docs/runbook.md, which a stand-alone node serves as {@code /runbook}. */
         public String section() {
             return section;
         }

@@ -11,7 +11,8 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.HashMap;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
@@ -34,11 +35,11 @@ class OperationsIT {
     @TempDir
     Path home;
 
-    /** For each heading in the document: a script that causes the incident, and a script that checks the repair. */
+    /** For each heading, in the test's order: a script that causes the incident, and one that checks the repair. */
     private static final Map<String, List<String>> AROUND = around();
 
     private static Map<String, List<String>> around() {
-        Map<String, List<String>> around = new HashMap<>();
+        Map<String, List<String>> around = new LinkedHashMap<>();
         around.put("Three nodes with settings files", List.of("""
                 [ -z "${TMPFS:-}" ] || { mkdir -p /tmp/operations/n2/files && mount -t tmpfs -o size=$TMPFS none /tmp/operations/n2/files; }
                 """, """
@@ -60,12 +61,6 @@ class OperationsIT {
                 kill -9 $(cat n3/pid); wait $(cat n3/pid) || true
                 rm -rf n3/files
                 """, "same reports/large n3; same reports/small n3\n"));
-        around.put(
-                "Replace a node that lost its Raft directory",
-                List.of("""
-                kill -9 $(cat n3/pid); wait $(cat n3/pid) || true
-                rm -rf n3
-                """, "same reports/large n4; same reports/small n4\n"));
         around.put("Rotate the secret", List.of("", """
                 fr put reports/small reports/rotated --dir n2 --copies 3
                 fr status --dir n1 --json --timeout 60s > rotated
@@ -91,14 +86,14 @@ class OperationsIT {
                 fr change --put reports/small=reports/merged --rm reports/input --dir n1
                 until fr restore --list reports/ --dir n1 | grep reports/input; do sleep 1; done
                 """, """
-                same reports/large n1 n2 n4
+                same reports/large n1 n2 n3
                 test ! -e n1/files/reports/input
                 fr rm reports/merged --dir n1
                 """));
         around.put("Erase a file permanently", List.of("""
                 echo 'a leaked password' | fr put - config/passwords.txt --dir n1 --copies 3
                 """, """
-                if grep -r 'a leaked password' n1 n2 n4; then exit 1; fi
+                if grep -r 'a leaked password' n1 n2 n3; then exit 1; fi
                 """));
         around.put(FULL_DISK, List.of("""
                 for year in 2019 2020 2021; do
@@ -113,6 +108,12 @@ class OperationsIT {
                 """, "same reports/small n1\n"));
         around.put("Rolling upgrade", List.of("", "fr put reports/small reports/after --dir n1 --copies 3\n"));
         around.put("Stop a node for maintenance", List.of("", ""));
+        around.put(
+                "Replace a node that lost its Raft directory",
+                List.of("""
+                kill -9 $(cat n3/pid); wait $(cat n3/pid) || true
+                rm -rf n3
+                """, "same reports/large n4; same reports/small n4\n"));
         around.put("Recover from the permanent loss of the quorum", List.of("""
                 for n in n2 n4; do kill -9 $(cat $n/pid); wait $(cat $n/pid) || true; done
                 rm n2/raft/*/current/log_*
@@ -158,11 +159,13 @@ class OperationsIT {
         }
     }
 
-    /** The commands of operations.md run before the runbook's last incident, which ends the cluster. */
+    /** The shell blocks of both documents, in the order of {@link #AROUND}. */
     private static List<Documents.Block> blocks() throws IOException {
         List<Documents.Block> blocks = new ArrayList<>(Documents.blocks(DOCUMENT, "sh"));
-        blocks.addAll(blocks.size() - 1, Documents.blocks(DOCUMENT.resolveSibling("operations.md"), "sh"));
+        blocks.addAll(Documents.blocks(DOCUMENT.resolveSibling("operations.md"), "sh"));
         assertThat(blocks).map(Documents.Block::heading).containsExactlyInAnyOrderElementsOf(AROUND.keySet());
+        List<String> order = List.copyOf(AROUND.keySet());
+        blocks.sort(Comparator.comparingInt(block -> order.indexOf(block.heading())));
         return blocks;
     }
 

@@ -29,7 +29,7 @@ class RunbookTest {
 
     @Test
     void theTableOfCodesHasEachCodeWithItsSection() throws IOException {
-        List<String> rows = Pattern.compile("(?m)^\\| `([a-z0-9_]+)` \\|.*#([a-z0-9-]+)\\) \\|$")
+        List<String> rows = Pattern.compile("(?m)^\\| `([a-z0-9_]+)` \\|.*\\(#([a-z0-9-]+)\\) \\|$")
                 .matcher(Files.readString(Path.of("../docs/runbook.md")))
                 .results()
                 .map(row -> row.group(1) + " " + row.group(2))
