@@ -68,7 +68,6 @@ final class Snippets {
             RaftProperties properties;
             Parameters parameters;
             StateMachine stateMachine;
-            StateMachine.Registry applicationsOwn;
             FileReplicationNode node;
             FileReplication files;
             FileReplicationPlugin plugin;
