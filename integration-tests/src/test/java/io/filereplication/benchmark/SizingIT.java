@@ -71,6 +71,11 @@ class SizingIT {
     }
 
     @Test
+    void theTotalOfDirectMemoryFollowsFromTheFormula() throws Exception {
+        assertThat((long) numberBefore(" MiB in total") * MIB).isEqualTo(directBytesOfManual());
+    }
+
+    @Test
     void aRegisteredFileNeedsTheStatedHeapAndSnapshotBytes(@TempDir Path directory) throws Exception {
         int files = 40_000;
         Path snapshot = directory.resolve("snapshot");

@@ -25,7 +25,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
-import java.util.stream.StreamSupport;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -134,7 +133,10 @@ final class StoredApplication implements AutoCloseable {
         all.get(0).addGroup(STILL_SERVED, List.of("n1", "n2"));
         all.get(1).addGroup(STILL_SERVED, List.of("n1", "n2"));
         all.get(0).putFurtherFile(STILL_SERVED);
-        all.get(1).files(STILL_SERVED).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
+        all.get(1)
+                .files(STILL_SERVED)
+                .awaitLocal(FilePath.of("further.txt"), TIMEOUT)
+                .get();
         all.get(1).deleteGroup(STILL_SERVED);
         all.get(0).put("large.bin", LARGE, HOT);
         all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
@@ -173,9 +175,11 @@ final class StoredApplication implements AutoCloseable {
     }
 
     private void addGroup(RaftGroupId group, List<String> members) throws IOException {
-        List<RaftPeer> peers = members.stream().map(RaftPeerId::valueOf).map(GROUP::getPeer).toList();
+        List<RaftPeer> peers =
+                members.stream().map(RaftPeerId::valueOf).map(GROUP::getPeer).toList();
         RaftServer raft = server.server();
-        raft.groupManagement(GroupManagementRequest.newAdd(ClientId.randomId(), raft.getId(), 1, RaftGroup.valueOf(group, peers), true));
+        raft.groupManagement(GroupManagementRequest.newAdd(
+                ClientId.randomId(), raft.getId(), 1, RaftGroup.valueOf(group, peers), true));
     }
 
     /** Returns the id of the file group. */
