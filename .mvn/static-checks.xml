@@ -188,6 +188,8 @@
               <compilerArgs combine.children="append">
                 <arg>-Xdoclint:reference</arg>
                 <arg>${errorprone.flags} ${nullaway.flags}</arg>
+                <!-- The module integration-tests compiles this file with its main sources. -->
+                <arg>${project.basedir}/../replication-core/src/test/java/io/filereplication/testing/FreePorts.java</arg>
               </compilerArgs>
             </configuration>
           </execution>

@@ -117,6 +117,30 @@
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <executions>
+          <execution>
+            <!-- Compiles this module's packages, and FreePorts from the core's tests. The core's test jar cannot
+                 provide that class, because the profile demo compiles no tests. -->
+            <id>default-compile</id>
+            <configuration>
+              <compileSourceRoots>
+                <root>${project.build.sourceDirectory}</root>
+                <root>${project.basedir}/../replication-core/src/test/java</root>
+              </compileSourceRoots>
+              <includes>
+                <include>io/filereplication/benchmark/**/*.java</include>
+                <include>io/filereplication/cluster/**/*.java</include>
+                <include>io/filereplication/demo/**/*.java</include>
+                <include>io/filereplication/example/**/*.java</include>
+                <include>io/filereplication/testing/FreePorts.java</include>
+              </includes>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-dependency-plugin</artifactId>
         <executions>
           <execution>

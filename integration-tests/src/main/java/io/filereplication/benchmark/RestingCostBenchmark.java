@@ -1,6 +1,6 @@
 package io.filereplication.benchmark;
 
-import io.filereplication.cluster.FreePorts;
+import io.filereplication.testing.FreePorts;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;

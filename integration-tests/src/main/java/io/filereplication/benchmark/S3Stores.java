@@ -4,8 +4,8 @@ import static io.filereplication.cluster.S3Connection.KEY_ID;
 import static io.filereplication.cluster.S3Connection.SECRET;
 
 import io.filereplication.benchmark.S3Settings.Store;
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.cluster.S3Connection;
+import io.filereplication.testing.FreePorts;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;

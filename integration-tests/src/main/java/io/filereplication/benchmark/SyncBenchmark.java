@@ -1,6 +1,6 @@
 package io.filereplication.benchmark;
 
-import io.filereplication.cluster.FreePorts;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;

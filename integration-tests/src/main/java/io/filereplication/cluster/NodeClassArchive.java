@@ -1,5 +1,6 @@
 package io.filereplication.cluster;
 
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;

@@ -8,6 +8,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.pull.PullNumber;
+import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.UncheckedIOException;

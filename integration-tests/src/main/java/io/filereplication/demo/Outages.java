@@ -1,9 +1,9 @@
 package io.filereplication.demo;
 
 import io.filereplication.cluster.Commands;
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.FileReplicationPlugin;
+import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.io.InputStream;

@@ -9,6 +9,7 @@ import io.filereplication.StorageException;
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.GroupSettings;
 import io.filereplication.s3.S3Endpoint;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetSocketAddress;

@@ -11,6 +11,7 @@ import io.filereplication.StorageException;
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.GroupSettings;
 import io.filereplication.plugin.ReplicatedGroup;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;

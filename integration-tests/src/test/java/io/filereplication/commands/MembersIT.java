@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.FaultyProxy;
-import io.filereplication.cluster.FreePorts;
+import io.filereplication.testing.FreePorts;
 import java.nio.file.Path;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;

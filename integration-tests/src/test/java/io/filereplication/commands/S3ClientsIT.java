@@ -3,7 +3,7 @@ package io.filereplication.commands;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.filereplication.cluster.Commands;
-import io.filereplication.cluster.FreePorts;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.fabric8.kubernetes.api.model.EnvVar;
 import io.filereplication.cluster.Commands;
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.URI;

@@ -1,9 +1,9 @@
 package io.filereplication.documents;
 
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.plugin.ReplicatedGroup;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

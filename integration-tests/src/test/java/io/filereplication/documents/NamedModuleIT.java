@@ -2,8 +2,8 @@ package io.filereplication.documents;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.cluster.Jvm;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

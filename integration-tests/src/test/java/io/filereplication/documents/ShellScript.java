@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cluster.CommandServer;
 import io.filereplication.cluster.Commands;
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.cluster.Jvm;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -5,13 +5,13 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.FileReplication;
 import io.filereplication.NodeId;
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.log.Closer;
 import io.filereplication.manifest.ApplyOutcome;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.proto.ManifestProtocol.LogEntryProto;
 import io.filereplication.plugin.FileReplicationNode;
+import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.nio.file.Path;
 import java.time.Duration;

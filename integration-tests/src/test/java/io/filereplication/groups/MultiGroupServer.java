@@ -3,10 +3,10 @@ package io.filereplication.groups;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FileReplication;
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationServer;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

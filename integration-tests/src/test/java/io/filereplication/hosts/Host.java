@@ -2,13 +2,13 @@ package io.filereplication.hosts;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.filereplication.cluster.FreePorts;
 import io.filereplication.cluster.Member;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.hosts.Profile.Habit;
 import io.filereplication.plugin.FileReplicationPlugin;
 import io.filereplication.plugin.FileReplicationServer;
 import io.filereplication.plugin.ReplicatedGroup;
+import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;

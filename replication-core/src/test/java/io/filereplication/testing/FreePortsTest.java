@@ -1,4 +1,4 @@
-package io.filereplication.cluster;
+package io.filereplication.testing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
