@@ -202,7 +202,7 @@ public final class LogIdentity {
         }
         UUID history = ownLog.history();
         return conflict != null || (history != null && !reply.fits(history.toString()))
-                ? rejected(from, " belongs to another history of the group than " + self)
+                ? rejected(from, " belongs to another history of the group, not to that of " + self)
                 : new Identity(reply, Optional.empty());
     }
 

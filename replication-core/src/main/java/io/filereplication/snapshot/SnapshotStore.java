@@ -331,7 +331,7 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         history = next;
     }
 
-    /** Returns a view for members that offers nothing while the snapshots belong to another history than this node's state. */
+    /** Returns a view for members that offers nothing while the snapshots belong to a different history from this node's state. */
     public SnapshotSource ofHistory(Supplier<String> own) {
         return new SnapshotSource() {
             @Override

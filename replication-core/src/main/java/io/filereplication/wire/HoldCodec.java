@@ -93,7 +93,7 @@ final class HoldCodec {
     static List<FileToHold> read(int count, ByteBuffer body, int version) throws WireException {
         if (count < 1 || count > Protocol.MAX_HELD_FILES) {
             throw WireException.malformed(
-                    "A request to hold " + count + " files, allowed are 1 to " + Protocol.MAX_HELD_FILES);
+                    "A hold request has " + count + " files, but must have between 1 and " + Protocol.MAX_HELD_FILES);
         }
         FieldReader fields = new FieldReader(body);
         List<FileToHold> files = new ArrayList<>(count);
