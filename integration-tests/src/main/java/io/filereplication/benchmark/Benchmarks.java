@@ -49,7 +49,7 @@ public final class Benchmarks {
                     }
                     continue;
                 }
-                Report report = new Report(name, Instant.now(), Machine.here(), System.out);
+                Report report = new Report(name, Instant.now(), BenchmarkMachine.here(), System.out);
                 try {
                     run(name, workspace, report, quick);
                 } finally {
@@ -81,7 +81,7 @@ public final class Benchmarks {
             case "distance" -> new DistanceBenchmark(workspace, report, quick).run();
             case "history" -> new RestingCostBenchmark(workspace, report, quick).history();
             case "groups" -> new RestingCostBenchmark(workspace, report, quick).groups();
-            case "s3" -> new S3Benchmark(workspace, report, S3Settings.fromProperties(quick)).run();
+            case "s3" -> new S3Benchmark(workspace, report, S3BenchmarkSettings.fromProperties(quick)).run();
             case "release" -> new ReleaseBenchmark(workspace, report, quick).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
             case "large-snapshot" -> new SnapshotsBenchmark(workspace, report, quick).runLarge();

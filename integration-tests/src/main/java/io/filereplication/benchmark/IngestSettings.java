@@ -73,11 +73,11 @@ record IngestSettings(
                 rows("ingest.rows", quick ? "1m_1w,1m_all" : allRows),
                 sides(hasLinks),
                 LinksSettings.numbers("ingest.voters", hasLinks && !quick ? "3,5" : "3", 3, MAX_VOTERS),
-                S3Settings.number("ingest.rounds", quick ? 1 : 3, 100),
+                S3BenchmarkSettings.number("ingest.rounds", quick ? 1 : 3, 100),
                 seconds("ingest.seconds", quick ? 1 : 3),
                 seconds("ingest.warmup", quick ? 1 : 60),
                 LinksSettings.numbers("ingest.packets", hasLinks ? "32,64,256,1024" : "256,1024,4096", 4, 4_096),
-                S3Settings.selected("ingest.faults", Fault.class),
+                S3BenchmarkSettings.selected("ingest.faults", Fault.class),
                 faultRows,
                 LinksSettings.numbers("ingest.fault.positions", "1,2,3,4,5,6", 1, MAX_VOTERS - 1),
                 seconds("ingest.fault.recovery", quick ? 1 : 70));
@@ -92,7 +92,7 @@ record IngestSettings(
     }
 
     private static Set<Side> sides(boolean hasLinks) {
-        Set<Side> sides = EnumSet.copyOf(S3Settings.selected("ingest.sides", Side.class));
+        Set<Side> sides = EnumSet.copyOf(S3BenchmarkSettings.selected("ingest.sides", Side.class));
         boolean hasJar = Workspace.releasedJar().isPresent();
         if (System.getProperty("ingest.sides", "").isEmpty()) {
             sides.removeIf(side -> (side == Side.STREAM && hasLinks) || (side == Side.RELEASED && !hasJar));
@@ -103,7 +103,7 @@ record IngestSettings(
     }
 
     private static Duration seconds(String key, int otherwise) {
-        return Duration.ofSeconds(S3Settings.number(key, otherwise, 600));
+        return Duration.ofSeconds(S3BenchmarkSettings.number(key, otherwise, 600));
     }
 
     /** The start of the names of a row's results, such as {@code ingest_1m_4w} or {@code ingest_5v_1m_4w}. */

@@ -15,14 +15,14 @@ import java.util.function.ToDoubleFunction;
 final class Report {
     private final String benchmark;
     private final Instant date;
-    private final Machine machine;
+    private final BenchmarkMachine machine;
     private final List<Result> results = new ArrayList<>();
     private final List<String> descriptions = new ArrayList<>();
     private final PrintStream table;
     private double foreignCpu;
 
     /** Prints the head of the table. */
-    Report(String benchmark, Instant date, Machine machine, PrintStream table) {
+    Report(String benchmark, Instant date, BenchmarkMachine machine, PrintStream table) {
         this.benchmark = benchmark;
         this.date = date.truncatedTo(ChronoUnit.SECONDS);
         this.machine = machine;

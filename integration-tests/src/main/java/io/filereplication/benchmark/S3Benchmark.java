@@ -1,12 +1,12 @@
 package io.filereplication.benchmark;
 
+import static io.filereplication.benchmark.S3BenchmarkSettings.name;
 import static io.filereplication.benchmark.S3Servers.BUCKET;
-import static io.filereplication.benchmark.S3Settings.name;
 import static io.filereplication.benchmark.S3Workload.CONNECTIONS;
 import static io.filereplication.benchmark.S3Workload.during;
 
-import io.filereplication.benchmark.S3Settings.Row;
-import io.filereplication.benchmark.S3Settings.Store;
+import io.filereplication.benchmark.S3BenchmarkSettings.Row;
+import io.filereplication.benchmark.S3BenchmarkSettings.Store;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.time.Duration;
@@ -32,7 +32,7 @@ final class S3Benchmark {
 
     private final Workspace workspace;
     private final Report report;
-    private final S3Settings settings;
+    private final S3BenchmarkSettings settings;
     /** The values of all turns, in the order of the report. */
     private final Map<Name, List<Double>> values = new LinkedHashMap<>();
 
@@ -83,7 +83,7 @@ final class S3Benchmark {
 
     private record Cost(long amount, double seconds, double cpuSeconds) {}
 
-    S3Benchmark(Workspace workspace, Report report, S3Settings settings) {
+    S3Benchmark(Workspace workspace, Report report, S3BenchmarkSettings settings) {
         this.workspace = workspace;
         this.report = report;
         this.settings = settings;

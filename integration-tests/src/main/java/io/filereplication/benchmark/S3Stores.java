@@ -3,7 +3,7 @@ package io.filereplication.benchmark;
 import static io.filereplication.cluster.S3Connection.KEY_ID;
 import static io.filereplication.cluster.S3Connection.SECRET;
 
-import io.filereplication.benchmark.S3Settings.Store;
+import io.filereplication.benchmark.S3BenchmarkSettings.Store;
 import io.filereplication.cluster.S3Connection;
 import io.filereplication.testing.FreePorts;
 import java.io.File;
@@ -41,7 +41,7 @@ final class S3Stores {
     }
 
     static boolean isInstalled(Store store) {
-        String program = store == Store.SEAWEEDFS ? "weed" : S3Settings.name(store);
+        String program = store == Store.SEAWEEDFS ? "weed" : S3BenchmarkSettings.name(store);
         return store == Store.FR
                 || Stream.of(System.getenv().getOrDefault("PATH", "").split(File.pathSeparator, -1))
                         .anyMatch(directory -> Files.isExecutable(Path.of(directory, program)));

@@ -48,7 +48,7 @@ final class GroupMonitor {
     private final GroupFiles files;
     private final LocalFiles store;
     private final DiskProbe disks;
-    private final @Nullable MemberReconciler following;
+    private final @Nullable MemberReconciler reconciler;
     private final Scheduler polling;
     private final RemovedLeaderFix removedLeader = new RemovedLeaderFix();
 
@@ -61,7 +61,7 @@ final class GroupMonitor {
             GroupFiles files,
             LocalFiles store,
             DiskProbe disks,
-            @Nullable MemberReconciler following,
+            @Nullable MemberReconciler reconciler,
             Scheduler polling) {
         this.context = context;
         this.manifest = manifest;
@@ -76,7 +76,7 @@ final class GroupMonitor {
         this.files = files;
         this.store = store;
         this.disks = disks;
-        this.following = following;
+        this.reconciler = reconciler;
         this.polling = polling;
     }
 
@@ -84,8 +84,8 @@ final class GroupMonitor {
     void start() {
         puller.followsLog(health.isFit());
         polling.executeSoon(this::pollDisks);
-        if (following != null) {
-            following.start();
+        if (reconciler != null) {
+            reconciler.start();
         }
         polling.executeAfter(INTERVAL, () -> poll(new HashSet<>()));
     }

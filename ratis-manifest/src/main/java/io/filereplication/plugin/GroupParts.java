@@ -67,7 +67,7 @@ final class GroupParts implements AutoCloseable {
     private final @Nullable ManifestStateMachine stateMachine;
 
     /** Null unless this group gets the members of an application's group. */
-    private final @Nullable MemberReconciler following;
+    private final @Nullable MemberReconciler reconciler;
 
     private boolean isClosed;
 
@@ -124,7 +124,7 @@ final class GroupParts implements AutoCloseable {
         raft = new GroupRaft(context, manifest, stateMachine, store, enrollment, beside, this::onStandingChecked);
         leadership = new GroupLeadership(context, manifest, raft);
         files = new GroupFiles(context, pull, manifest, store, raft);
-        following = beside == null ? null : newFollowing(beside, host.followsMembers());
+        reconciler = beside == null ? null : newReconciler(beside, host.followsMembers());
 
         disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
         status = newStatus(latencies, host.snapshots());
@@ -157,7 +157,7 @@ final class GroupParts implements AutoCloseable {
         return machine;
     }
 
-    private MemberReconciler newFollowing(RaftGroupId ofApplication, boolean follows) {
+    private MemberReconciler newReconciler(RaftGroupId ofApplication, boolean follows) {
         return new MemberReconciler(
                 context,
                 ofApplication,
@@ -186,7 +186,7 @@ final class GroupParts implements AutoCloseable {
                 disks,
                 latencies,
                 snapshots,
-                following == null ? Optional::empty : following::problem);
+                reconciler == null ? Optional::empty : reconciler::problem);
     }
 
     private JoinHandler newJoinHandler() {
@@ -220,7 +220,7 @@ final class GroupParts implements AutoCloseable {
     private GroupLifecycle newLifecycle(DataStreamServing serving) {
         Scheduler polling = context.newScheduler("monitor", 2);
         GroupMonitor monitor =
-                new GroupMonitor(context, manifest, raft, leadership, files, store, disks, following, polling);
+                new GroupMonitor(context, manifest, raft, leadership, files, store, disks, reconciler, polling);
         Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler);
         return new GroupLifecycle(context.id(), raft, files, status, monitor, startUpgrade, serving);
     }
@@ -265,12 +265,12 @@ final class GroupParts implements AutoCloseable {
     }
 
     private RatisGroup newRatisGroup() {
-        return new RatisGroup(context, manifest, raft, files, status, requests, following);
+        return new RatisGroup(context, manifest, raft, files, status, requests, reconciler);
     }
 
     /** Empty unless this group gets the members of an application's group. */
-    Optional<MemberReconciler> following() {
-        return Optional.ofNullable(following);
+    Optional<MemberReconciler> reconciler() {
+        return Optional.ofNullable(reconciler);
     }
 
     /** Empty unless this group is beside an application's group. */

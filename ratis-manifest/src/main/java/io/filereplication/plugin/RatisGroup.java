@@ -78,7 +78,7 @@ final class RatisGroup implements MemberChange.Group {
     private final Members voters;
     private final Members allMembers;
     private final MemberRequests requests;
-    private final @Nullable MemberReconciler following;
+    private final @Nullable MemberReconciler reconciler;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
     /** Made for the first request, and reused while the leader stays. */
@@ -91,8 +91,8 @@ final class RatisGroup implements MemberChange.Group {
             GroupFiles files,
             GroupStatus status,
             MemberRequests requests,
-            @Nullable MemberReconciler following) {
-        this.following = following;
+            @Nullable MemberReconciler reconciler) {
+        this.reconciler = reconciler;
         this.context = context;
         this.node = context.node();
         this.admin = node.admin;
@@ -117,7 +117,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public Optional<GroupMembers> followed() throws InterruptedException {
-        return following == null ? Optional.empty() : following.followed();
+        return reconciler == null ? Optional.empty() : reconciler.followed();
     }
 
     @Override

@@ -321,7 +321,7 @@ public final class ReplicatedGroup {
      * @throws IllegalStateException unless the files are beside a group of the application
      */
     public void awaitRemoved(RaftPeerId server, Duration timeout) throws MemberChangeException, InterruptedException {
-        parts.following().orElseThrow(this::notBeside).awaitRemoved(Objects.requireNonNull(server, "server"), timeout);
+        parts.reconciler().orElseThrow(this::notBeside).awaitRemoved(Objects.requireNonNull(server, "server"), timeout);
     }
 
     /**

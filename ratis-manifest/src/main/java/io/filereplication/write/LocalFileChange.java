@@ -273,9 +273,9 @@ final class LocalFileChange extends ChangeDraft {
             throws IOException, StorageException, InterruptedException {
         requireNew(target);
         beforeNextFile();
-        FileCopier sources = new FileCopier(node);
-        PendingFile linked = mayLink ? sources.link(source, target) : null;
-        commit.add(linked != null ? linked : opened(sources.concatenate(target, List.of(source))));
+        FileCopier copier = new FileCopier(node);
+        PendingFile linked = mayLink ? copier.link(source, target) : null;
+        commit.add(linked != null ? linked : opened(copier.concatenate(target, List.of(source))));
         commit.reused.add(target);
     }
 

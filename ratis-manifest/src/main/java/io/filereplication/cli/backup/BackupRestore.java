@@ -84,31 +84,31 @@ final class BackupRestore {
                     + StoredBackups.describe(other, now));
         }
         int code;
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder();
                 Spool<ChangeStep> puts = Spool.inOrder(ChangeStep.CODEC);
                 Spool<ChangeStep> deletes = Spool.sorted(ChangeStep.CODEC, Comparator.comparing(ChangeStep::path));
                 Spool<FileLife> deleted = Spool.inOrder(FileLife.CODEC)) {
             // A delete may have to precede a put that comes earlier in path order.
-            compare(command.delete ? puts::add : parts::add, deletes, deleted);
+            compare(command.delete ? puts::add : splitter::add, deletes, deleted);
             requireConsent();
             if (lost == 0) {
                 warnIfAmbiguous(commit);
-                addAll(deletes, parts);
+                addAll(deletes, splitter);
                 deleted.read().forEach(warning::ignore);
             }
             warning.check(
                     "Name only the paths that you have lost, or restore into an empty directory with --to",
                     commit.consent);
-            addAll(puts, parts);
-            code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
+            addAll(puts, splitter);
+            code = command.dryRun ? Commit.preview(splitter, command) : commit.runAll(splitter, command);
         }
         summarize();
         return lost > 0 ? ExitCode.NOT_FOUND.number() : code;
     }
 
-    private void addAll(Spool<ChangeStep> operations, ChangeSplitter parts) throws CommandFailure, IOException {
+    private void addAll(Spool<ChangeStep> operations, ChangeSplitter splitter) throws CommandFailure, IOException {
         operations.read().forEach(operation -> {
-            parts.add(operation);
+            splitter.add(operation);
             if (command.dryRun && operation.source().isEmpty()) {
                 command.printPlan(operation.path(), "deleted");
             }

@@ -69,15 +69,15 @@ final class KeptRestore {
     }
 
     int run(Commit commit) throws CommandFailure, IOException {
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder();
                 RemovalTimeline removals = new RemovalTimeline()) {
-            DoneProto listed = choose(parts, removals);
+            DoneProto listed = choose(splitter, removals);
             if (listed == null) {
                 return runOnOlderNode(removals, commit);
             }
             requireUnregistered();
             checkRemovals(removals, listed, commit);
-            int code = command.dryRun ? Commit.preview(parts, command) : commit.runAll(parts, command);
+            int code = command.dryRun ? Commit.preview(splitter, command) : commit.runAll(splitter, command);
             report();
             return unrestored.isEmpty() && outdated.isEmpty() ? code : ExitCode.NOT_FOUND.number();
         }
@@ -107,10 +107,10 @@ final class KeptRestore {
     }
 
     /** Returns the node's last reply, or null if the node is too old to list versions. */
-    private @Nullable DoneProto choose(ChangeSplitter parts, RemovalTimeline removals)
+    private @Nullable DoneProto choose(ChangeSplitter splitter, RemovalTimeline removals)
             throws CommandFailure, IOException {
         VersionsProto.Builder request = VersionsProto.newBuilder().addAllRestored(paths.outermost());
-        KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, parts, removals));
+        KeptVersions versions = new KeptVersions(ofPath -> choose(ofPath, splitter, removals));
         var done = command.node.runIfKnown(RequestProto.newBuilder().setVersions(request), reply -> {
             if (reply.hasFinding()) {
                 outdated.add(ChangeStep.path(reply.getFinding().getPath()));
@@ -124,7 +124,7 @@ final class KeptRestore {
         return done;
     }
 
-    private void choose(List<KeptVersions.Version> ofPath, ChangeSplitter parts, RemovalTimeline removals)
+    private void choose(List<KeptVersions.Version> ofPath, ChangeSplitter splitter, RemovalTimeline removals)
             throws CommandFailure, IOException {
         FilePath path = ofPath.get(0).entry().path();
         KeptVersions.Version chosen = ofPath.stream()
@@ -155,7 +155,7 @@ final class KeptRestore {
         if (command.dryRun) {
             command.printPlan(path, present == null ? "restored" : "replaced");
         }
-        parts.add(ChangeStep.restoreKept(chosen.entry(), present));
+        splitter.add(ChangeStep.restoreKept(chosen.entry(), present));
     }
 
     private boolean isWanted(KeptVersions.Version version) {

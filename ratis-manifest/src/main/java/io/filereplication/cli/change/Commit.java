@@ -95,8 +95,8 @@ public final class Commit {
     }
 
     /** The end of a dry run: warns if the changes could not be undone, and returns the exit code. */
-    public static int preview(ChangeSplitter parts, ControlCommand command) throws CommandFailure, IOException {
-        boolean unused = Consent.warnOfLoss(parts.changes(), command);
+    public static int preview(ChangeSplitter splitter, ControlCommand command) throws CommandFailure, IOException {
+        boolean unused = Consent.warnOfLoss(splitter.changes(), command);
         return ExitCode.OK.number();
     }
 
@@ -138,9 +138,9 @@ public final class Commit {
                 + ". Nothing was registered: try again when no other program writes there");
     }
 
-    /** Makes the changes of {@code parts}, and prints the results. Returns the exit code of the last change that did not do everything, or 0. */
-    public int runAll(ChangeSplitter parts, ControlCommand command) throws CommandFailure, IOException {
-        return runAll(parts, command, entry -> print(entry, command), finding -> print(finding, command));
+    /** Makes the changes of {@code splitter}, and prints the results. Returns the exit code of the last change that did not do everything, or 0. */
+    public int runAll(ChangeSplitter splitter, ControlCommand command) throws CommandFailure, IOException {
+        return runAll(splitter, command, entry -> print(entry, command), finding -> print(finding, command));
     }
 
     /**
@@ -148,18 +148,19 @@ public final class Commit {
      * before. No part is committed before the earlier ones have succeeded.
      */
     public int runAll(
-            ChangeSplitter parts,
+            ChangeSplitter splitter,
             ControlCommand command,
             Spool.Sink<FileEntry> entries,
             Spool.Sink<FindingProto> findings)
             throws CommandFailure, IOException {
-        checkLoss(parts.changes(), command);
-        if (!parts.isOneChange()) {
-            command.streams.notice(parts.size() + " files do not fit into one change, so this command makes several");
+        checkLoss(splitter.changes(), command);
+        if (!splitter.isOneChange()) {
+            command.streams.notice(
+                    splitter.size() + " files do not fit into one change, so this command makes several");
         }
         int code = ExitCode.OK.number();
         long done = 0;
-        Spool.Cursor<List<ChangeStep>> changes = parts.changes();
+        Spool.Cursor<List<ChangeStep>> changes = splitter.changes();
         Submission prepared = null;
         try {
             for (List<ChangeStep> part = changes.next(); part != null; ) {
@@ -180,7 +181,7 @@ public final class Commit {
                 part = next;
             }
         } catch (CommandFailure e) {
-            throw done == 0 ? e : unfinished(e, done, parts.size());
+            throw done == 0 ? e : unfinished(e, done, splitter.size());
         } finally {
             if (prepared != null) {
                 prepared.close();

@@ -121,16 +121,16 @@ public abstract class CopyCommand extends ControlCommand {
             }
         }
         Name target = target(paths.get(paths.size() - 1));
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder();
                 ChangeSplitter parking = ChangeSplitter.inGivenOrder()) {
-            plan(target, parts, parking);
-            if (parts.size() == 0 && !output.quiet) {
+            plan(target, splitter, parking);
+            if (splitter.size() == 0 && !output.quiet) {
                 streams.notice("There is nothing to " + (isMove ? "move" : "copy"));
             }
-            if (parts.isOneChange() || parking.size() == 0) {
-                return commit.runAll(parts, this);
+            if (splitter.isOneChange() || parking.size() == 0) {
+                return commit.runAll(splitter, this);
             }
-            commit.checkLoss(parts.changes(), this);
+            commit.checkLoss(splitter.changes(), this);
             commit.runAll(parking, this, entry -> {}, finding -> {});
         }
         return moveAfterParking(target);
@@ -138,10 +138,10 @@ public abstract class CopyCommand extends ControlCommand {
 
     /** Plans again, because the markers have new paths and versions. */
     private int moveAfterParking(@Nullable Name target) throws CommandFailure, IOException {
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder();
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder();
                 ChangeSplitter unused = ChangeSplitter.inGivenOrder()) {
-            plan(target, parts, unused);
-            return commit.runAll(parts, this);
+            plan(target, splitter, unused);
+            return commit.runAll(splitter, this);
         } catch (CommandFailure e) {
             ExitCode code = e.code() == ExitCode.UNKNOWN ? ExitCode.UNKNOWN : ExitCode.FAILED;
             throw code.because(
@@ -152,7 +152,7 @@ public abstract class CopyCommand extends ControlCommand {
     }
 
     /** @param parking gets the moves that park the markers of the source directories */
-    private void plan(@Nullable Name target, ChangeSplitter parts, ChangeSplitter parking)
+    private void plan(@Nullable Name target, ChangeSplitter splitter, ChangeSplitter parking)
             throws CommandFailure, IOException {
         try (RegisteredFiles files = registeredFiles();
                 Spool<Step> steps = Spool.sorted(Step.CODEC, Comparator.comparing(Step::to))) {
@@ -162,15 +162,15 @@ public abstract class CopyCommand extends ControlCommand {
             for (Name source : sources.values()) {
                 plan(source, target, isInto, files, steps, parking);
             }
-            check(steps, hasFiles, target, files, parts);
+            check(steps, hasFiles, target, files, splitter);
             if (recursive) {
-                planFolders(target == null ? "" : target.prefix(), files, parts);
+                planFolders(target == null ? "" : target.prefix(), files, splitter);
             }
         }
     }
 
     /** Takes the folders of S3 along. A folder that the target already has, or that can be in no bucket, is not created. */
-    private void planFolders(String directory, RegisteredFiles files, ChangeSplitter parts)
+    private void planFolders(String directory, RegisteredFiles files, ChangeSplitter splitter)
             throws CommandFailure, IOException {
         Set<String> planned = new HashSet<>();
         for (Name source : sources.values()) {
@@ -184,13 +184,13 @@ public abstract class CopyCommand extends ControlCommand {
                     requireOutside(S3Files.folder(marker.path()), Paths.file(folder.substring(0, folder.length() - 1)));
                 }
                 if (to != null && planned.add(folder) && files.file(to) == null) {
-                    parts.add(
+                    splitter.add(
                             isMove
                                     ? ChangeStep.move(marker, to)
                                     : ChangeStep.copy(
                                             marker, to, marker.attributes().asMap()));
                 } else if (isMove) {
-                    parts.add(ChangeStep.delete(marker.path()));
+                    splitter.add(ChangeStep.delete(marker.path()));
                 }
             }
         }
@@ -293,7 +293,7 @@ public abstract class CopyCommand extends ControlCommand {
 
     /** @param hasFiles false if the manifest has no file below the target, which saves a request for each step */
     private void check(
-            Spool<Step> steps, boolean hasFiles, @Nullable Name target, RegisteredFiles files, ChangeSplitter parts)
+            Spool<Step> steps, boolean hasFiles, @Nullable Name target, RegisteredFiles files, ChangeSplitter splitter)
             throws CommandFailure, IOException {
         FileEntry atTarget = target == null ? null : files.file(target.path());
         Spool.Cursor<Step> sorted = steps.read();
@@ -308,13 +308,14 @@ public abstract class CopyCommand extends ControlCommand {
                 throw ExitCode.REFUSED.because(atTarget.path()
                         + " is a file, not a directory. Nothing was done: delete it, or name another target");
             }
-            add(step, hasFiles ? files.file(step.to()) : atTarget, parts);
+            add(step, hasFiles ? files.file(step.to()) : atTarget, splitter);
             last = step;
         }
     }
 
     /** An equal file at the new path is no obstacle, so an interrupted command can be run again. */
-    private void add(Step step, @Nullable FileEntry present, ChangeSplitter parts) throws CommandFailure, IOException {
+    private void add(Step step, @Nullable FileEntry present, ChangeSplitter splitter)
+            throws CommandFailure, IOException {
         FileEntry from = step.from();
         boolean isEqual =
                 present != null && present.hasContentOf(from) && S3Files.hasAttributes(present, from.attributes());
@@ -323,9 +324,9 @@ public abstract class CopyCommand extends ControlCommand {
                     + ". Nothing was done: replace it with --force, or name another target");
         }
         if (isMove) {
-            parts.add(ChangeStep.move(from, step.to()).expecting(step.to(), present));
+            splitter.add(ChangeStep.move(from, step.to()).expecting(step.to(), present));
         } else if (!isEqual) {
-            parts.add(
+            splitter.add(
                     ChangeStep.copy(from, step.to(), from.attributes().asMap()).expecting(step.to(), present));
         }
     }

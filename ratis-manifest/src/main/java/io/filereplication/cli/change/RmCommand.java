@@ -80,7 +80,7 @@ public final class RmCommand extends ControlCommand {
         }
         // All names are checked before the first is deleted.
         try (Spool<Name> names = Spool.inOrder(NAMES);
-                ChangeSplitter parts = list == null ? ChangeSplitter.inSafeOrder() : ChangeSplitter.inGivenOrder()) {
+                ChangeSplitter splitter = list == null ? ChangeSplitter.inSafeOrder() : ChangeSplitter.inGivenOrder()) {
             for (String path : paths) {
                 names.add(name(path));
             }
@@ -88,9 +88,9 @@ public final class RmCommand extends ControlCommand {
                 NameList.each(list, streams, path -> names.add(name(path)));
             }
             if (recursive) {
-                removeTrees(names.read(), parts);
+                removeTrees(names.read(), splitter);
             } else {
-                removeFiles(names.read(), parts);
+                removeFiles(names.read(), splitter);
             }
         }
         return code;
@@ -109,14 +109,14 @@ public final class RmCommand extends ControlCommand {
         return name;
     }
 
-    private void removeFiles(Spool.Cursor<Name> names, ChangeSplitter parts) throws CommandFailure, IOException {
-        names.forEach(name -> parts.add(ChangeStep.delete(name.path())));
-        if (list == null && !parts.isOneChange()) {
-            throw ExitCode.USAGE.because(
-                    parts.size() + " paths do not fit into one change. Nothing was done: give them with --files-from");
+    private void removeFiles(Spool.Cursor<Name> names, ChangeSplitter splitter) throws CommandFailure, IOException {
+        names.forEach(name -> splitter.add(ChangeStep.delete(name.path())));
+        if (list == null && !splitter.isOneChange()) {
+            throw ExitCode.USAGE.because(splitter.size()
+                    + " paths do not fit into one change. Nothing was done: give them with --files-from");
         }
         try (Spool<Name> absent = Spool.inOrder(NAMES)) {
-            commit.runAll(parts, this, entry -> {}, finding -> {
+            commit.runAll(splitter, this, entry -> {}, finding -> {
                 boolean isRemoved = PathOutcome.of(finding) == PathOutcome.REMOVED;
                 if (isRemoved || output.json) {
                     Commit.print(finding, this);
@@ -153,29 +153,29 @@ public final class RmCommand extends ControlCommand {
         code = ExitCode.NOT_FOUND.number();
     }
 
-    private void removeTrees(Spool.Cursor<Name> names, ChangeSplitter parts) throws CommandFailure, IOException {
+    private void removeTrees(Spool.Cursor<Name> names, ChangeSplitter splitter) throws CommandFailure, IOException {
         try (RegisteredFiles files = registeredFiles()) {
             files.awaitCurrent();
             if (all) {
-                files.below("", entry -> parts.add(ChangeStep.delete(entry.path())));
+                files.below("", entry -> splitter.add(ChangeStep.delete(entry.path())));
             }
             for (Name name = names.next(); name != null; name = names.next()) {
                 if (files.file(name) != null) {
-                    parts.add(ChangeStep.delete(name.path()));
+                    splitter.add(ChangeStep.delete(name.path()));
                     continue;
                 }
                 List<FileEntry> folders = files.folders(name.prefix());
                 for (FileEntry marker : folders) {
-                    parts.add(ChangeStep.delete(marker.path()));
+                    splitter.add(ChangeStep.delete(marker.path()));
                 }
-                if (files.below(name.prefix(), entry -> parts.add(ChangeStep.delete(entry.path()))) == 0
+                if (files.below(name.prefix(), entry -> splitter.add(ChangeStep.delete(entry.path()))) == 0
                         && folders.isEmpty()) {
                     foundNothing(name, files);
                 }
             }
         }
         // A file that is absent by now was deleted by somebody else, or was named twice.
-        commit.runAll(parts, this, entry -> {}, finding -> {
+        commit.runAll(splitter, this, entry -> {}, finding -> {
             if (PathOutcome.of(finding) == PathOutcome.REMOVED) {
                 Commit.print(finding, this);
             }

@@ -177,9 +177,9 @@ final class TreeChange implements AutoCloseable {
         if (count(Action.NEW, Action.CHANGED, Action.AGAIN, Action.DELETED, Action.IN_THE_WAY) == 0) {
             return ExitCode.OK.number();
         }
-        try (ChangeSplitter parts = tree.isList() ? ChangeSplitter.inGivenOrder() : ChangeSplitter.inSafeOrder()) {
+        try (ChangeSplitter splitter = tree.isList() ? ChangeSplitter.inGivenOrder() : ChangeSplitter.inSafeOrder()) {
             try (progress) {
-                plan(parts, isConditional);
+                plan(splitter, isConditional);
             }
             if (count(Action.DELETED, Action.IN_THE_WAY) > 0) {
                 tree.requireStillThere();
@@ -188,7 +188,7 @@ final class TreeChange implements AutoCloseable {
                 cache.learn(entry.path(), entry.sha256());
                 registered.accept(entry);
             };
-            int code = commit.runAll(parts, command, entries, finding -> {});
+            int code = commit.runAll(splitter, command, entries, finding -> {});
             if (isConditional) {
                 requireNoOtherWriter();
             }
@@ -198,13 +198,13 @@ final class TreeChange implements AutoCloseable {
 
     /** See {@link Commit#preview}. */
     int preview() throws CommandFailure, IOException {
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder()) {
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder()) {
             try (progress) {
                 if (count(Action.CHANGED, Action.DELETED, Action.IN_THE_WAY) > 0) {
-                    plan(parts, true);
+                    plan(splitter, true);
                 }
             }
-            return Commit.preview(parts, command);
+            return Commit.preview(splitter, command);
         }
     }
 
@@ -267,13 +267,13 @@ final class TreeChange implements AutoCloseable {
                 && a.entry().attributes().equals(b.entry().attributes());
     }
 
-    private void plan(ChangeSplitter parts, boolean isConditional) throws CommandFailure, IOException {
+    private void plan(ChangeSplitter splitter, boolean isConditional) throws CommandFailure, IOException {
         FormerPaths former = new FormerPaths();
         steps().forEach(step -> former.add(step.entry()));
         steps().forEach(step -> {
             if (step.action().puts() || step.action().deletes()) {
                 ChangeStep operation = step.action().puts() ? put(step, former) : delete(step);
-                parts.add(isConditional ? operation.expecting(step.path(), step.entry()) : operation);
+                splitter.add(isConditional ? operation.expecting(step.path(), step.entry()) : operation);
             }
         });
     }
@@ -308,7 +308,7 @@ final class TreeChange implements AutoCloseable {
 
     /** Deletes the folders of S3 that the source does not have, and that have no files any more. Returns the exit code. */
     int deleteFolders() throws CommandFailure, IOException {
-        try (ChangeSplitter parts = ChangeSplitter.inGivenOrder()) {
+        try (ChangeSplitter splitter = ChangeSplitter.inGivenOrder()) {
             try (RegisteredFiles files = command.registeredFiles()) {
                 for (FileEntry marker : files.folders(tree.prefix)) {
                     String folder = S3Files.folder(marker.path());
@@ -316,13 +316,13 @@ final class TreeChange implements AutoCloseable {
                     // A view or a backup of all files has the marker itself.
                     boolean isInSource = tree.prefix.isEmpty() && Files.exists(tree.file(marker.path()));
                     if (!folder.equals(tree.prefix) && !isInSource && isGone(path) && !files.hasFilesBelow(path)) {
-                        parts.add(ChangeStep.delete(marker.path()));
+                        splitter.add(ChangeStep.delete(marker.path()));
                     }
                 }
             }
-            return parts.size() == 0
+            return splitter.size() == 0
                     ? ExitCode.OK.number()
-                    : new Commit().runAll(parts, command, entry -> {}, finding -> {});
+                    : new Commit().runAll(splitter, command, entry -> {}, finding -> {});
         }
     }
 

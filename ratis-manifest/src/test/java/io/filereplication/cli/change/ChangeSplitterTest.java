@@ -20,8 +20,8 @@ class ChangeSplitterTest {
         return ChangeStep.delete(FilePath.of(path));
     }
 
-    private static List<String> paths(ChangeSplitter parts) throws IOException {
-        return SpoolTest.all(parts.changes()).stream()
+    private static List<String> paths(ChangeSplitter splitter) throws IOException {
+        return SpoolTest.all(splitter.changes()).stream()
                 .flatMap(List::stream)
                 .map(operation -> operation.path().value())
                 .toList();
@@ -38,17 +38,17 @@ class ChangeSplitterTest {
 
     @Test
     void dataComeBeforeLogsMarkersAndDeletes() throws Exception {
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder()) {
-            parts.add(delete("old/data"));
-            parts.add(delete("old/_SUCCESS"));
-            parts.add(put("t/_SUCCESS"));
-            parts.add(put("index/segments_2"));
-            parts.add(put("t/_delta_log/0.json"));
-            parts.add(put("index/_0.cfs"));
-            parts.add(delete("t/dt").inTheWay());
-            parts.add(put("t/dt/part"));
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder()) {
+            splitter.add(delete("old/data"));
+            splitter.add(delete("old/_SUCCESS"));
+            splitter.add(put("t/_SUCCESS"));
+            splitter.add(put("index/segments_2"));
+            splitter.add(put("t/_delta_log/0.json"));
+            splitter.add(put("index/_0.cfs"));
+            splitter.add(delete("t/dt").inTheWay());
+            splitter.add(put("t/dt/part"));
 
-            assertThat(paths(parts))
+            assertThat(paths(splitter))
                     .containsExactly(
                             "t/dt",
                             "t/dt/part",
@@ -63,40 +63,40 @@ class ChangeSplitterTest {
 
     @Test
     void aListKeepsItsOrder() throws Exception {
-        try (ChangeSplitter parts = ChangeSplitter.inGivenOrder()) {
-            parts.add(put("_SUCCESS"));
-            parts.add(delete("z"));
-            parts.add(put("a"));
+        try (ChangeSplitter splitter = ChangeSplitter.inGivenOrder()) {
+            splitter.add(put("_SUCCESS"));
+            splitter.add(delete("z"));
+            splitter.add(put("a"));
 
-            assertThat(paths(parts)).containsExactly("_SUCCESS", "z", "a");
+            assertThat(paths(splitter)).containsExactly("_SUCCESS", "z", "a");
         }
     }
 
     @Test
     void oneOperationAboveTheLimitMakesSeveralChanges() throws Exception {
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder()) {
-            assertThat(SpoolTest.all(parts.changes())).isEmpty();
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder()) {
+            assertThat(SpoolTest.all(splitter.changes())).isEmpty();
             for (int i = 0; i < Change.MAX_OPERATIONS; i++) {
-                parts.add(put("f" + i));
+                splitter.add(put("f" + i));
             }
-            assertThat(SpoolTest.all(parts.changes())).hasSize(1);
+            assertThat(SpoolTest.all(splitter.changes())).hasSize(1);
 
-            parts.add(put("_SUCCESS"));
+            splitter.add(put("_SUCCESS"));
 
-            assertThat(SpoolTest.all(parts.changes())).hasSize(11);
-            assertThat(paths(parts)).hasSize(Change.MAX_OPERATIONS + 1).doesNotHaveDuplicates();
+            assertThat(SpoolTest.all(splitter.changes())).hasSize(11);
+            assertThat(paths(splitter)).hasSize(Change.MAX_OPERATIONS + 1).doesNotHaveDuplicates();
         }
     }
 
     @Test
     void longPathsWithConditionsFitIntoAMessage() throws Exception {
         String directory = ("d".repeat(249) + "/").repeat(12);
-        try (ChangeSplitter parts = ChangeSplitter.inSafeOrder()) {
+        try (ChangeSplitter splitter = ChangeSplitter.inSafeOrder()) {
             for (int i = 0; i < 800; i++) {
-                parts.add(delete(directory + i).expecting(FilePath.of(directory + i), null));
+                splitter.add(delete(directory + i).expecting(FilePath.of(directory + i), null));
             }
 
-            assertThat(SpoolTest.all(parts.changes()))
+            assertThat(SpoolTest.all(splitter.changes()))
                     .map(change -> change.stream()
                             .mapToInt(operation -> operation.request().getSerializedSize())
                             .sum())

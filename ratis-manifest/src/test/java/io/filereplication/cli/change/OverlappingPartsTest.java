@@ -54,13 +54,13 @@ class OverlappingPartsTest {
                 new ControlCommand(new Streams(InputStream.nullInputStream(), nowhere, nowhere, false)) {
                     @Override
                     public Integer call() throws Exception {
-                        try (ChangeSplitter parts = ChangeSplitter.inGivenOrder()) {
+                        try (ChangeSplitter splitter = ChangeSplitter.inGivenOrder()) {
                             for (int i = 0; i < 11 * PART_FILES; i++) {
                                 FilePath path = FilePath.of("f" + i);
-                                parts.add(ChangeStep.put(ChangeStep.Kind.PUT_FOUND, source, 1, path, Map.of())
+                                splitter.add(ChangeStep.put(ChangeStep.Kind.PUT_FOUND, source, 1, path, Map.of())
                                         .expecting(path, null));
                             }
-                            return new Commit().runAll(parts, this);
+                            return new Commit().runAll(splitter, this);
                         }
                     }
                 };

@@ -7,10 +7,10 @@ import java.util.List;
 import java.util.Locale;
 
 /** The machine on which the benchmark ran. */
-record Machine(int cpus, String model, long memoryBytes, String jdk) {
+record BenchmarkMachine(int cpus, String model, long memoryBytes, String jdk) {
     /** This machine. Model and memory are known only on Linux. */
-    static Machine here() {
-        return new Machine(
+    static BenchmarkMachine here() {
+        return new BenchmarkMachine(
                 Runtime.getRuntime().availableProcessors(),
                 valueOf("/proc/cpuinfo", "model name", System.getProperty("os.arch", "unknown")),
                 kibibytes(valueOf("/proc/meminfo", "MemTotal", "0 kB")) * 1024,

@@ -17,7 +17,7 @@ import java.util.stream.Stream;
  * @param largeBytes the size of a large object
  * @param hugeBytes the size of the object for a node with a small heap
  */
-record S3Settings(
+record S3BenchmarkSettings(
         Set<Store> stores,
         Set<Row> rows,
         int turns,
@@ -46,8 +46,8 @@ record S3Settings(
     }
 
     /** @throws IllegalArgumentException if a property has a bad value */
-    static S3Settings fromProperties(boolean quick) {
-        return new S3Settings(
+    static S3BenchmarkSettings fromProperties(boolean quick) {
+        return new S3BenchmarkSettings(
                 selected("s3.stores", Store.class),
                 selected("s3.rows", Row.class),
                 number("s3.turns", 1, 100),
@@ -69,8 +69,9 @@ record S3Settings(
         if (value.isEmpty() || value.equals("all")) {
             return EnumSet.allOf(type);
         }
-        List<String> names =
-                Stream.of(type.getEnumConstants()).map(S3Settings::name).toList();
+        List<String> names = Stream.of(type.getEnumConstants())
+                .map(S3BenchmarkSettings::name)
+                .toList();
         Set<E> selected = EnumSet.noneOf(type);
         for (String word : value.split(",", -1)) {
             if (!names.contains(word)) {
