@@ -35,10 +35,10 @@ import org.slf4j.LoggerFactory;
  */
 final class PullWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
-    /** Smaller batches do not wait for their {@link #turn}. */
-    private static final int MIN_FILES_IN_TURN = 16;
+    /** A batch with fewer files does not take {@link #batchLock}. */
+    private static final int MIN_FILES_FOR_LOCK = 16;
 
-    private static final long AS_FAST_AS_THE_DISK = 0;
+    private static final long NO_RATE_LIMIT = 0;
 
     private final PullParts parts;
     private final PeerResolver resolver;
@@ -49,12 +49,13 @@ final class PullWorker {
     private final Consumer<List<Result>> report;
 
     /**
-     * Held while a batch creates its files, and while it syncs and renames them. The fsync of a new file also writes its directory if that
-     * has changed, so another batch that changes names meanwhile causes more writes. Holds do not take it, because a put waits for them.
+     * Held while a batch creates its files, and while it fsyncs and renames them. The fsync of a new file also writes
+     * its directory if the directory has changed, so concurrent batches would cause more writes. Hold requests skip
+     * this lock, because a put waits for them.
      */
-    private final Lock turn;
-    /** The complete files of the batches that wait for their turn. */
-    private final Queue<PullAttempt> toKeep = new ConcurrentLinkedQueue<>();
+    private final Lock batchLock;
+    /** The complete files of the batches that wait for {@link #batchLock}. */
+    private final Queue<PullAttempt> awaitingFsync = new ConcurrentLinkedQueue<>();
 
     PullWorker(PullParts parts, Prefetches prefetches, Supplier<Set<NodeId>> members, Consumer<List<Result>> report) {
         this.parts = parts;
@@ -64,7 +65,7 @@ final class PullWorker {
         this.routes = parts.peers().routes();
         this.members = members;
         this.report = report;
-        this.turn = parts.scheduler().newLock();
+        this.batchLock = parts.scheduler().newLock();
     }
 
     /**
@@ -89,27 +90,28 @@ final class PullWorker {
 
     // Registered files.
 
-    /** A node that catches up begins with the least busy member. A new file comes along its chain, or from its origin. */
+    /** Fetches from the least busy member during a catch-up, and otherwise along the relay chain or from the origin. */
     private void fetchRegistered(List<Item> items) throws InterruptedException {
         Item first = items.get(0);
-        List<NodeId> ofFirst = candidates(first.entry());
-        NodeId borrowed = routes != null && first.occasion().isCatchingUp()
-                ? routes.leastBusy().borrow(ofFirst, first.entry())
+        List<NodeId> firstCandidates = candidates(first.entry());
+        NodeId leastBusyPeer = routes != null && first.occasion().isCatchingUp()
+                ? routes.leastBusy().borrow(firstCandidates, first.entry())
                 : null;
         try {
-            fetch(attemptsAtOnePeer(items, ofFirst, borrowed), true);
+            fetch(attemptsAtOnePeer(items, firstCandidates, leastBusyPeer), true);
         } finally {
-            if (routes != null && borrowed != null) {
-                routes.leastBusy().giveBack(borrowed);
+            if (routes != null && leastBusyPeer != null) {
+                routes.leastBusy().giveBack(leastBusyPeer);
             }
         }
     }
 
     /**
-     * Files that start at another peer than the first one go back to the queue. The peer is not chosen when a file is queued, because that
-     * happens on the apply thread, and the choice would become stale.
+     * Creates attempts for the files whose first peer is the same as the first file's, and returns the other files to
+     * the queue. The peer is not chosen when a file is queued, because the choice would become stale.
      */
-    private List<PullAttempt> attemptsAtOnePeer(List<Item> items, List<NodeId> ofFirst, @Nullable NodeId borrowed) {
+    private List<PullAttempt> attemptsAtOnePeer(
+            List<Item> items, List<NodeId> firstCandidates, @Nullable NodeId leastBusyPeer) {
         List<PullAttempt> attempts = new ArrayList<>(items.size());
         Deque<Result> others = new ArrayDeque<>();
         for (Item item : items) {
@@ -119,9 +121,9 @@ final class PullWorker {
         }
         for (Item item : items) {
             boolean isCatchingUp = item.occasion().isCatchingUp();
-            List<NodeId> candidates = new ArrayList<>(attempts.isEmpty() ? ofFirst : candidates(item.entry()));
-            if (borrowed != null && isCatchingUp && candidates.remove(borrowed)) {
-                candidates.add(0, borrowed);
+            List<NodeId> candidates = new ArrayList<>(attempts.isEmpty() ? firstCandidates : candidates(item.entry()));
+            if (leastBusyPeer != null && isCatchingUp && candidates.remove(leastBusyPeer)) {
+                candidates.add(0, leastBusyPeer);
             }
             boolean isRelayed =
                     routes != null && !isCatchingUp && routes.chain().isRelayed(item.entry(), item.queuedAtNanos());
@@ -131,7 +133,7 @@ final class PullWorker {
                 attempts.add(attempt);
                 parts.counters().time(item.queuedAtNanos(), PullTimings::waitedInQueue);
             } else {
-                // Each one returns to the head of its line, so the last one must be first.
+                // Each file is put back at the head of the queue, so reporting them in reverse preserves their order.
                 others.addFirst(new Result(
                         item, Verdict.OTHER_PEER, "starts at another peer", item.findings(), attempt.peer(), null));
             }
@@ -144,7 +146,7 @@ final class PullWorker {
     private List<NodeId> candidates(FileEntry entry) {
         try {
             return List.copyOf(resolver.candidates(entry.originNodeId(), entry.path()));
-        } catch (Throwable e) { // also null, and errors in the application's code
+        } catch (Throwable e) { // the application's resolver may return null or throw anything
             parts.log().error(LOG, "the peer resolver failed for {}", entry.version(), e);
             return List.of();
         }
@@ -152,7 +154,10 @@ final class PullWorker {
 
     // Files to hold.
 
-    /** A copy that is here already is hashed in place of the fetch. Without the hash, a put of good bytes could be acknowledged on a damaged copy. */
+    /**
+     * Fetches the files of a hold request, unless a hash finds an intact copy on this node. Without the hash, a put
+     * could be acknowledged on the strength of a damaged copy.
+     */
     private void fetchToHold(List<Item> items, boolean isDirect) throws InterruptedException {
         List<Result> intact = new ArrayList<>();
         List<PullAttempt> attempts = new ArrayList<>();
@@ -208,21 +213,24 @@ final class PullWorker {
         return result.verdict() == Verdict.KEPT && result.item().occasion() == Occasion.HOLD;
     }
 
-    // The way of both.
+    // Steps that registered files and files to hold share.
 
-    /** Opens the partial files, and asks one peer after another for the missing bytes. Complete files are kept before the next peer is asked. */
-    private void fetch(List<PullAttempt> attempts, boolean takesTurns) throws InterruptedException {
-        List<PullAttempt> open = new ArrayList<>(attempts);
+    /**
+     * Opens the partial files, and requests the missing bytes from one peer after another. Complete files are kept
+     * before the next peer is tried.
+     */
+    private void fetch(List<PullAttempt> attempts, boolean mayLock) throws InterruptedException {
+        List<PullAttempt> unfinished = new ArrayList<>(attempts);
         try {
-            inTurn(takesTurns && open.size() >= MIN_FILES_IN_TURN, () -> {
-                for (PullAttempt attempt : open) {
+            runLockedIf(mayLock && unfinished.size() >= MIN_FILES_FOR_LOCK, () -> {
+                for (PullAttempt attempt : unfinished) {
                     attempt.openPartial(prefetches);
                 }
             });
-            concludeEnded(open, takesTurns);
-            while (!open.isEmpty()) {
-                PullAttempt.fetchFromNextPeer(parts, open);
-                concludeEnded(open, takesTurns);
+            concludeEnded(unfinished, mayLock);
+            while (!unfinished.isEmpty()) {
+                PullAttempt.fetchFromNextPeer(parts, unfinished);
+                concludeEnded(unfinished, mayLock);
             }
         } finally {
             attempts.forEach(PullAttempt::close);
@@ -230,13 +238,13 @@ final class PullWorker {
     }
 
     /**
-     * Removes the attempts that have ended, and reports them. The batch that gets the turn keeps the files of all waiting batches, because a
-     * disk completes more fsyncs per second if it gets many at once.
+     * Removes the attempts that have ended, and reports them. The thread that gets {@link #batchLock} fsyncs the files
+     * of all waiting batches, because a disk completes more fsyncs per second if it gets many at once.
      */
-    private void concludeEnded(List<PullAttempt> open, boolean takesTurns) throws InterruptedException {
+    private void concludeEnded(List<PullAttempt> unfinished, boolean mayLock) throws InterruptedException {
         List<PullAttempt> complete = new ArrayList<>();
         List<Result> others = new ArrayList<>();
-        for (PullAttempt attempt : open) {
+        for (PullAttempt attempt : unfinished) {
             if (attempt.isComplete()) {
                 complete.add(attempt);
             } else if (attempt.hasEnded()) {
@@ -244,31 +252,31 @@ final class PullWorker {
                 others.add(attempt.result(members));
             }
         }
-        open.removeIf(PullAttempt::hasEnded);
+        unfinished.removeIf(PullAttempt::hasEnded);
         report(others);
-        if (!takesTurns || complete.size() < MIN_FILES_IN_TURN) {
+        if (!mayLock || complete.size() < MIN_FILES_FOR_LOCK) {
             keep(complete);
             return;
         }
-        toKeep.addAll(complete);
-        inTurn(true, () -> {
+        awaitingFsync.addAll(complete);
+        runLockedIf(true, () -> {
             List<PullAttempt> all = new ArrayList<>();
-            for (PullAttempt attempt = toKeep.poll(); attempt != null; attempt = toKeep.poll()) {
+            for (PullAttempt attempt = awaitingFsync.poll(); attempt != null; attempt = awaitingFsync.poll()) {
                 all.add(attempt);
             }
             keep(all);
         });
     }
 
-    private void inTurn(boolean takesTurn, ActiveThreads.Body work) throws InterruptedException {
-        if (takesTurn) {
-            turn.lock();
+    private void runLockedIf(boolean needsLock, ActiveThreads.Body work) throws InterruptedException {
+        if (needsLock) {
+            batchLock.lock();
         }
         try {
             work.run();
         } finally {
-            if (takesTurn) {
-                turn.unlock();
+            if (needsLock) {
+                batchLock.unlock();
             }
         }
     }
@@ -306,9 +314,9 @@ final class PullWorker {
     private Result verify(Item item) throws InterruptedException {
         FileEntry entry = item.entry();
         try {
-            long begun = parts.nanoTime();
-            LocalFiles.Presence presence = files.verify(entry, AS_FAST_AS_THE_DISK);
-            parts.counters().time(begun, (timings, took) -> timings.verified(entry.sizeBytes(), took));
+            long startNanos = parts.nanoTime();
+            LocalFiles.Presence presence = files.verify(entry, NO_RATE_LIMIT);
+            parts.counters().time(startNanos, (timings, elapsed) -> timings.verified(entry.sizeBytes(), elapsed));
             if (presence == LocalFiles.Presence.HERE) {
                 return new Result(item, Verdict.HERE, "the file here is this version");
             }
@@ -318,8 +326,8 @@ final class PullWorker {
             parts.counters().storageFailure(LOG, "cannot verify {}, so this node fetches it again", entry.version(), e);
             try {
                 doubt(entry);
-            } catch (StorageException again) {
-                parts.counters().storageFailure(LOG, "cannot mark {} for verification", entry.version(), again);
+            } catch (StorageException doubtFailure) {
+                parts.counters().storageFailure(LOG, "cannot mark {} for verification", entry.version(), doubtFailure);
             }
             return new Result(item, Verdict.UNREADABLE, "cannot verify the file here");
         }

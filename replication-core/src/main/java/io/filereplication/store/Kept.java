@@ -12,10 +12,10 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state of one name in {@code kept/}: what is known about its bytes, and who claims it. Immutable: each event is a method that returns the next
+ * The state of one name in {@code kept/}: how far its bytes are trusted, and which claims prevent its deletion. Immutable: each event is a method that returns the next
  * state, and {@link KeptFiles} has the current one. {@code KeptTest} has the tables of transitions.
  *
- * <p><b>The bytes</b> have a level of {@link Trust}. On a holder, an ordinary put is {@link #arrived}, {@link #promised}, {@link #registered},
+ * <p><b>The bytes</b> have a level of {@link Trust}. On a holder, an ordinary put causes the events {@link #arrived}, {@link #promised}, {@link #registered},
  * {@link #published} and {@link #collected}.
  *
  * <pre>
@@ -40,7 +40,7 @@ import org.jspecify.annotations.Nullable;
  *                                +-- inodeClaimed --+--&gt; CLAIMED        any --- arrived, published ---&gt; NONE
  * </pre>
  *
- * <p><b>The claims</b> are independent of each other, and pass to a file that takes the place of this one.
+ * <p><b>The claims</b> are independent of each other. They belong to the name, so they survive a replacement of its file.
  *
  * <pre>
  *   claim           begins with                          ends with
@@ -51,6 +51,8 @@ import org.jspecify.annotations.Nullable;
  *   registration    registered                           published, removed, removalReplayed, or the end of the file
  *   removal         removed, pathTaken, takenFromTrash   collected, removalOutdated
  * </pre>
+ *
+ * <p>The {@link Collector} also spares a file that a wanted entry, an unfinished change or a view needs.
  */
 final class Kept {
     /** The round of files that were never promised. */
@@ -58,22 +60,29 @@ final class Kept {
 
     /** The state of the bytes. */
     enum Trust {
-        /** The name has no file. Claims can outlast a file, and can precede one. */
+        /** There is no file with this name. A claim can exist before the file arrives and after it is gone. */
         ABSENT,
         /** The file must be hashed before any use, for example because an earlier process left it. */
         DOUBTED,
-        /** The file was published. It can be read, but no scrub reads this name, so it is hashed before it is promised or published again. */
+        /**
+         * The file was verified earlier, and can be read. The scrub does not check {@code kept/}, so the file must be
+         * hashed before it is promised or published again.
+         */
         STALE,
-        /** The file was hashed, or linked to a registered file. Its {@link Proof} says for which entries that counts. */
+        /**
+         * The file was hashed, or linked to a registered file. Its {@link Proof} says for which entries the
+         * verification is valid.
+         */
         VERIFIED
     }
 
     /**
-     * The entries for which a verified file may be published. The hash of an earlier put never counts for a later one, because no scrub reads
-     * the bytes in between.
+     * Records when and for which put a file was verified. The hash for an earlier put is never valid for a later one,
+     * because the disk may have damaged the bytes unnoticed in between.
      *
-     * @param index the log had reached this index when the last hash of the file began, or when it was received
-     * @param origin with {@code putAt}, the last put to which the file was promised; see {@link io.filereplication.FileToHold#putAt}
+     * @param index the applied log index when the last hash of the file started, or when the file was received
+     * @param origin together with {@code putAt}, identifies the last put to which the file was promised; see
+     *     {@link io.filereplication.FileToHold#putAt}
      */
     private record Proof(long index, @Nullable NodeId origin, Instant putAt) {
         private static final Proof NONE = new Proof(-1, null, Instant.EPOCH);
@@ -83,27 +92,40 @@ final class Kept {
         }
     }
 
-    /** Says what must happen before a file is published that may be a hard link to the file of another path; see {@link Reuse}. */
+    /**
+     * Tracks whether the file is a hard link to the file of another path. Two published paths must not share an inode,
+     * so such a file may have to be copied before it is published; see {@link Reuse}.
+     */
     enum Sharing {
-        /** Nothing, as far as this process knows. */
+        /** No other path is known to share the inode. */
         NONE,
-        /** Nothing. The file takes over its inode, so no other kept file should count on that inode. */
+        /**
+         * The file needs no copy, because it takes over the inode, as in a move. No other kept file may claim that
+         * inode.
+         */
         CLAIMED,
-        /** A pull must decide whether the file needs a copy. Nobody has hashed the link, so a link to an equal file is as good. */
+        /**
+         * A pull must decide whether to copy the file. The file has not been hashed, so a link to any equal file may
+         * replace it.
+         */
         UNDECIDED,
-        /** A pull must decide, but only a verified copy may replace the file, because a put may rely on its hash. */
+        /**
+         * Like {@link #UNDECIDED}, but only a verified copy may replace the file, because a put may rely on its hash.
+         */
         HASHED,
         /** A switch has found that the file needs a copy. */
         REJECTED
     }
 
     /**
-     * The reasons for which the name must stay. The manifest and the views add theirs: see {@link Collector}.
+     * The reasons for which the file must not be deleted. The {@link Collector} also checks the manifest and the views.
      *
      * @param uses the number of puts and other operations of this process that work with the name
      * @param round the last round in which this node promised, or may have promised, to hold the file
-     * @param isExpected true if the file was promised to a put that may still be under way, also if the round of the promise is over
-     * @param unsyncedLink not 0 while the file is published through a link that a power loss could undo. Each link has its own number
+     * @param isExpected true if the file was promised to a put that may still be running, even if the round of the
+     *     promise is over
+     * @param unsyncedLink not 0 while the file is published through a link that a power loss could undo. Each link has
+     *     its own number
      * @param entry the registration of these bytes, until they are published or the log has removed it
      * @param removed the last deletion or replacement of this content
      */
@@ -120,30 +142,30 @@ final class Kept {
             return new Claims(uses + count, round, isExpected, unsyncedLink, entry, removed);
         }
 
-        Claims inRound(long last) {
-            return new Claims(uses, last, isExpected, unsyncedLink, entry, removed);
+        Claims inRound(long newRound) {
+            return new Claims(uses, newRound, isExpected, unsyncedLink, entry, removed);
         }
 
-        Claims expected(boolean is) {
-            return new Claims(uses, round, is, unsyncedLink, entry, removed);
+        Claims expected(boolean expectsPut) {
+            return new Claims(uses, round, expectsPut, unsyncedLink, entry, removed);
         }
 
         Claims withUnsyncedLink(long number) {
             return new Claims(uses, round, isExpected, number, entry, removed);
         }
 
-        Claims registered(@Nullable FileEntry as) {
-            return new Claims(uses, round, isExpected, unsyncedLink, as, removed);
+        Claims registered(@Nullable FileEntry registration) {
+            return new Claims(uses, round, isExpected, unsyncedLink, registration, removed);
         }
 
-        Claims withRemoved(@Nullable Removed last) {
-            return new Claims(uses, round, isExpected, unsyncedLink, entry, last);
+        Claims withRemoved(@Nullable Removed removal) {
+            return new Claims(uses, round, isExpected, unsyncedLink, entry, removal);
         }
     }
 
     private final String name;
     private final @Nullable FilePath path;
-    private final FileStamp seen;
+    private final FileStamp lastSeen;
     private final Trust trust;
     private final Proof proof;
     private final Sharing sharing;
@@ -153,7 +175,7 @@ final class Kept {
     private Kept(
             String name,
             @Nullable FilePath path,
-            FileStamp seen,
+            FileStamp lastSeen,
             Trust trust,
             Proof proof,
             Sharing sharing,
@@ -161,7 +183,7 @@ final class Kept {
             Claims claims) {
         this.name = name;
         this.path = path;
-        this.seen = seen;
+        this.lastSeen = lastSeen;
         this.trust = trust;
         this.proof = proof;
         this.sharing = sharing;
@@ -186,33 +208,41 @@ final class Kept {
     }
 
     /** A file was renamed or linked to this name when the log was applied up to {@code index}. */
-    Kept arrived(@Nullable FilePath of, FileStamp stamp, Trust known, boolean hasOtherName, long index) {
-        return withFile(of, stamp, known, hasOtherName).withProofAt(index);
+    Kept arrived(@Nullable FilePath newPath, FileStamp stamp, Trust newTrust, boolean hasOtherName, long index) {
+        return withFile(newPath, stamp, newTrust, hasOtherName).withProofAt(index);
     }
 
-    /** A file was to be linked to this name, which has its inode already. */
-    Kept arrivedAgain(Trust known) {
-        return withTrust(known);
+    /** A new link was unnecessary, because this name already refers to the same inode. Only the trust changes. */
+    Kept arrivedAgain(Trust newTrust) {
+        return withTrust(newTrust);
     }
 
     /** The name has become a hard link to a trusted file of another path. */
-    Kept linkedToEqualFile(FilePath of, FileStamp stamp, Sharing shared, long index) {
-        return arrived(of, stamp, Trust.VERIFIED, true, index).withSharing(shared);
+    Kept linkedToEqualFile(FilePath newPath, FileStamp stamp, Sharing newSharing, long index) {
+        return arrived(newPath, stamp, Trust.VERIFIED, true, index).withSharing(newSharing);
     }
 
     // Events: the bytes gain or lose trust.
 
-    /** A hash has found the file intact. It began in the state {@code before} and at the applied {@code index}, and says nothing about a later file. */
-    Kept hashed(Kept before, long index, FilePath of, FileStamp stamp, Trust least) {
-        if (!hasFile() || !isFile(before.seen)) {
+    /**
+     * A hash has found the file intact. Has no effect if the file was replaced while it was hashed.
+     *
+     * @param before the state when the hash started
+     * @param index the applied log index when the hash started
+     */
+    Kept hashed(Kept before, long index, FilePath newPath, FileStamp stamp, Trust minTrust) {
+        if (!hasFile() || !isFile(before.lastSeen)) {
             return this;
         }
-        return withFile(of, stamp, isVerified() ? Trust.VERIFIED : least, isLinked)
+        return withFile(newPath, stamp, isVerified() ? Trust.VERIFIED : minTrust, isLinked)
                 .withProofAt(index)
                 .withSharing(sharing == Sharing.UNDECIDED ? Sharing.HASHED : sharing);
     }
 
-    /** A pull has verified the file for {@code entry}, which the manifest announces before its applied index reaches it. */
+    /**
+     * A pull has verified the file for {@code entry}. The proof takes the entry's index, because the manifest announces
+     * an entry before it advances its applied index.
+     */
     Kept pulled(FileEntry entry) {
         return withProofAt(entry.contentLsn().index());
     }
@@ -221,19 +251,24 @@ final class Kept {
         return withTrust(Trust.DOUBTED);
     }
 
-    /** The filter may want the file only now, and the bytes may be those of an earlier, failed put. */
+    /**
+     * The attributes of the entry have changed, so this node's filter may start to accept it. An unused, unpublished
+     * file then needs a new hash, because it may be left over from a failed put.
+     */
     Kept attributesChanged(boolean isPublished) {
         return isInUse() || isPublished ? this : stale();
     }
 
     /**
-     * A snapshot can hide the end of the promised put, and a later put that has changed only the attributes.
+     * A snapshot was installed. The proof no longer names a put, because that put may have ended in the skipped log
+     * entries. If the entry is newer than the last hash, it is treated like a change of attributes.
      *
      * @param entry the result of {@link #entryIn} for the new manifest
      */
     Kept snapshotInstalled(@Nullable FileEntry entry, boolean isPublished) {
-        boolean isOlder = entry != null && proof.index() < entry.lsn().index();
-        return isOlder ? attributesChanged(isPublished).withProof(Proof.NONE) : withoutPut(proof.index());
+        boolean isHashOlderThanEntry =
+                entry != null && proof.index() < entry.lsn().index();
+        return isHashOlderThanEntry ? attributesChanged(isPublished).withProof(Proof.NONE) : withoutPut(proof.index());
     }
 
     // Events: uses and promises.
@@ -251,7 +286,10 @@ final class Kept {
                 .withClaims(claims.inRound(round).expected(true));
     }
 
-    /** The file may have been promised at its path or by an earlier process, at the latest in {@code round}. */
+    /**
+     * Assumes a promise until {@code round} is over. Such a promise may have been made without a record: by an earlier
+     * process, or while the file was published.
+     */
     Kept possiblyPromised(long round) {
         return withClaims(claims.inRound(round));
     }
@@ -261,7 +299,10 @@ final class Kept {
         return withClaims(claims.expected(false));
     }
 
-    /** A restore of {@code ended} may have the same origin and creation time, so only the index tells the two apart. */
+    /**
+     * The put of {@code ended} is over, so the proof keeps only its log index. A later restore may have the same origin
+     * and creation time, and must not be mistaken for that put.
+     */
     Kept putEnded(FileEntry ended) {
         return isPromisedTo(ended)
                 ? withoutPut(Math.max(proof.index(), ended.contentLsn().index()))
@@ -279,7 +320,10 @@ final class Kept {
         return withSharing(Sharing.REJECTED);
     }
 
-    /** If the copy fails, the next attempt decides again, because the other path may be gone by then. */
+    /**
+     * A pull starts to copy the file. If the copy fails, the next attempt decides again whether a copy is needed,
+     * because the other path may be gone by then.
+     */
     Kept copyBegun() {
         return sharing == Sharing.UNDECIDED ? this : withSharing(Sharing.HASHED);
     }
@@ -287,11 +331,14 @@ final class Kept {
     // Events: publishing.
 
     /** A switch is about to link the file to its path. */
-    Kept linkBegun(FilePath to) {
-        return withFile(to, seen, trust, true).withSharing(sharing);
+    Kept linkBegun(FilePath target) {
+        return withFile(target, lastSeen, trust, true).withSharing(sharing);
     }
 
-    /** The link may exist now, even after an error. Each attempt has its own {@code number} above 0. */
+    /**
+     * A switch has tried to link the file to its path. The link may exist even if the call has failed. Each attempt has
+     * a unique {@code number} above 0.
+     */
     Kept linkAttempted(long number) {
         return withClaims(claims.withUnsyncedLink(number));
     }
@@ -301,20 +348,22 @@ final class Kept {
         return claims.unsyncedLink() == before.claims.unsyncedLink() ? withClaims(claims.withUnsyncedLink(0)) : this;
     }
 
-    /** The path has this content, and the name keeps its file. */
+    /** The content is published at its path, and the file in {@code kept/} still exists. */
     Kept published() {
         return stale().withSharing(Sharing.NONE)
                 .withClaims(claims.expected(false).registered(null));
     }
 
-    /** The file was renamed to its path. If {@code spare} is not null, that copy has taken the name. */
+    /**
+     * The file was renamed to its path. A non-null {@code spare} is a copy that has replaced the file in {@code kept/}.
+     */
     Kept publishedByRename(@Nullable FileStamp spare) {
         return spare == null ? published().vanished() : published().withFile(path, spare, Trust.STALE, false);
     }
 
     // Events: the log.
 
-    /** Has no effect if the log has removed {@code entry} already. */
+    /** The log has registered the file as {@code entry}. Has no effect if the log has already removed that entry. */
     Kept registered(FileEntry entry) {
         return !hasFile() || hasRemovalOf(entry) ? this : withPath(entry.path()).withClaims(claims.registered(entry));
     }
@@ -331,7 +380,10 @@ final class Kept {
         return withClaims(claims.registered(null));
     }
 
-    /** A switch takes the path from this content. A later registration of the content stays. */
+    /**
+     * A switch deletes or replaces the published file. Unlike {@link #removed}, this preserves the registration, which
+     * may be newer.
+     */
     Kept pathTaken(Removed removal) {
         return withPath(removal.entry().path()).withClaims(claims.withRemoved(removal));
     }
@@ -341,12 +393,12 @@ final class Kept {
         return withClaims(claims.withRemoved(removal));
     }
 
-    /** A user has emptied the trash of {@code removal}. A later removal stays. */
+    /** A user has emptied the trash, so {@code removal} can no longer be restored. A newer removal is not affected. */
     Kept discarded(Removed removal) {
         return removal.isSameAs(removal()) ? withClaims(claims.withRemoved(removal.discarded())) : this;
     }
 
-    /** The content is published again, or this node will never have it. */
+    /** Forgets the removal, because the content is published again, or this node will never have the file. */
     Kept removalOutdated() {
         return withClaims(claims.withRemoved(null));
     }
@@ -359,7 +411,10 @@ final class Kept {
                 .withClaims(claims.expected(false).withUnsyncedLink(0).registered(null));
     }
 
-    /** The collector has deleted the file or moved it to the trash. It decided in the state {@code before}, so a later removal stays. */
+    /**
+     * The collector has deleted the file or moved it to the trash, based on the state {@code before}. A removal that
+     * was recorded since then is preserved.
+     */
     Kept collected(Kept before) {
         return (hasSameRemovalAs(before) ? withClaims(claims.withRemoved(null)) : this).vanished();
     }
@@ -370,7 +425,10 @@ final class Kept {
         return name;
     }
 
-    /** Null if an earlier process left the file and the journal does not know it. */
+    /**
+     * Returns the path for which the file is kept, or null if an earlier process left the file and the journal does not
+     * list it.
+     */
     @Nullable
     FilePath path() {
         return path;
@@ -382,14 +440,17 @@ final class Kept {
     }
 
     long sizeBytes() {
-        return seen.sizeBytes();
+        return lastSeen.sizeBytes();
     }
 
     long inode() {
-        return seen.inode();
+        return lastSeen.inode();
     }
 
-    /** The digest in the name of a file that is not foreign. */
+    /**
+     * Parses the content's digest from the name. Must not be called for a foreign file, whose name has a different
+     * format.
+     */
     Sha256 sha256() {
         return Sha256.parse(name.substring(0, 2 * Sha256.BYTES));
     }
@@ -405,12 +466,15 @@ final class Kept {
         return entry != null && hasContentOf(entry) ? entry : null;
     }
 
-    /** For an entry of {@link #path}. Cheaper than the entry's name, which needs a hash. */
+    /**
+     * Returns true if {@code entry}, which must have this file's path, has the same digest. This is cheaper than
+     * comparing names, because computing a name hashes the path.
+     */
     boolean hasContentOf(FileEntry entry) {
         return name.startsWith(entry.sha256().hex());
     }
 
-    /** Returns true if the record says nothing that must be remembered. */
+    /** Returns true if this record can be dropped, because it has no file, no user and no removal. */
     boolean isVacant() {
         return trust == Trust.ABSENT && claims.uses() == 0 && claims.removed() == null;
     }
@@ -421,12 +485,12 @@ final class Kept {
 
     /** The attributes of the file when this process last saw it, whether or not the file is trusted. */
     FileStamp lastSeen() {
-        return seen;
+        return lastSeen;
     }
 
     /** Returns true if this state describes the file with these attributes. */
     boolean isFile(FileStamp stamp) {
-        return seen.equals(stamp);
+        return lastSeen.equals(stamp);
     }
 
     /** Returns true if the file may have another name, through which a program can change it. It must be stat'ed before it is trusted. */
@@ -444,14 +508,17 @@ final class Kept {
     /** The attributes of the file, or null if it must be hashed before use. */
     @Nullable
     FileStamp stamp() {
-        return isReadable() ? seen : null;
+        return isReadable() ? lastSeen : null;
     }
 
     boolean isVerified() {
         return trust == Trust.VERIFIED;
     }
 
-    /** Returns true if the file was verified for the put of {@code entry}, or after its commit. Each put of the node {@code self} verifies its own copy. */
+    /**
+     * Returns true if the file was verified for the put of {@code entry}, or after its commit. An entry whose origin is
+     * this node ({@code self}) needs no such proof, because a put always verifies its local copy.
+     */
     boolean isVerifiedFor(FileEntry entry, NodeId self) {
         return isVerified() && hasProofFor(entry, self);
     }
@@ -465,7 +532,9 @@ final class Kept {
         return isVerified() && isKeptFor(entry, self);
     }
 
-    /** Returns true if {@link #isPublishableAs} may have another result than in the state {@code before}. */
+    /**
+     * Returns true if the result of {@link #isPublishableAs} may differ from its result in the state {@code before}.
+     */
     boolean hasPublishabilityChangedSince(Kept before) {
         return isPublishable() != before.isPublishable() || (isPublishable() && !proof.equals(before.proof));
     }
@@ -482,7 +551,9 @@ final class Kept {
 
     // Queries: a shared inode.
 
-    /** Returns true if no pull must look at the file before it is published. */
+    /**
+     * Returns true if the file can be published without first checking whether it shares its inode with another path.
+     */
     boolean isDecided() {
         return sharing == Sharing.NONE || sharing == Sharing.CLAIMED;
     }
@@ -510,12 +581,12 @@ final class Kept {
         return proof.isOf(put);
     }
 
-    /** Returns true if a promise may still hold in {@code round}. */
+    /** Returns true if the file may have been promised in {@code round} or later. */
     boolean isPromisedIn(long round) {
         return claims.round() >= round;
     }
 
-    /** The round that must end before the file may go, or {@link #NEVER}. */
+    /** The round that must end before the file may be deleted, or {@link #NEVER}. */
     long promisedUntil() {
         return claims.round();
     }
@@ -534,7 +605,10 @@ final class Kept {
         return claims.unsyncedLink() != 0;
     }
 
-    /** Returns true if only the manifest or a view can still need the name, now that the rounds before {@code round} are over. */
+    /**
+     * Returns true if no use, promise or unsynced link claims the file in {@code round}. The manifest or a view may
+     * still need it.
+     */
     boolean isFree(long round) {
         return claims.uses() == 0 && claims.round() < round && claims.unsyncedLink() == 0;
     }
@@ -555,7 +629,7 @@ final class Kept {
         return removal() != null;
     }
 
-    /** Returns true if a user has lost the file, so that it belongs in the trash. */
+    /** Returns true if the file belongs in the trash, because a user has deleted or replaced it without moving it. */
     boolean isLost() {
         Removed removal = removal();
         return removal != null && removal.isLost();
@@ -571,30 +645,32 @@ final class Kept {
         return Objects.equals(removal(), other.removal());
     }
 
-    // Copies, for the events.
+    // Methods that return a modified copy of this state.
 
-    private Kept withFile(@Nullable FilePath of, FileStamp stamp, Trust known, boolean hasOtherName) {
-        return new Kept(name, of, stamp, known, proof, Sharing.NONE, hasOtherName, claims);
+    private Kept withFile(@Nullable FilePath newPath, FileStamp stamp, Trust newTrust, boolean hasOtherName) {
+        return new Kept(name, newPath, stamp, newTrust, proof, Sharing.NONE, hasOtherName, claims);
     }
 
-    private Kept withPath(FilePath of) {
-        return new Kept(name, of, seen, trust, proof, sharing, isLinked, claims);
+    private Kept withPath(FilePath newPath) {
+        return new Kept(name, newPath, lastSeen, trust, proof, sharing, isLinked, claims);
     }
 
-    private Kept withTrust(Trust known) {
-        return trust == Trust.ABSENT ? this : new Kept(name, path, seen, known, proof, sharing, isLinked, claims);
+    private Kept withTrust(Trust newTrust) {
+        return trust == Trust.ABSENT
+                ? this
+                : new Kept(name, path, lastSeen, newTrust, proof, sharing, isLinked, claims);
     }
 
-    private Kept withSharing(Sharing now) {
-        return new Kept(name, path, seen, trust, proof, now, isLinked, claims);
+    private Kept withSharing(Sharing newSharing) {
+        return new Kept(name, path, lastSeen, trust, proof, newSharing, isLinked, claims);
     }
 
-    private Kept withClaims(Claims now) {
-        return new Kept(name, path, seen, trust, proof, sharing, isLinked, now);
+    private Kept withClaims(Claims newClaims) {
+        return new Kept(name, path, lastSeen, trust, proof, sharing, isLinked, newClaims);
     }
 
-    private Kept withProof(Proof now) {
-        return new Kept(name, path, seen, trust, now, sharing, isLinked, claims);
+    private Kept withProof(Proof newProof) {
+        return new Kept(name, path, lastSeen, trust, newProof, sharing, isLinked, claims);
     }
 
     private Kept withProofAt(long index) {
@@ -614,7 +690,7 @@ final class Kept {
         return object instanceof Kept other
                 && name.equals(other.name)
                 && Objects.equals(path, other.path)
-                && seen.equals(other.seen)
+                && lastSeen.equals(other.lastSeen)
                 && trust == other.trust
                 && proof.equals(other.proof)
                 && sharing == other.sharing
@@ -624,7 +700,7 @@ final class Kept {
 
     @Override
     public int hashCode() {
-        return Objects.hash(name, path, seen, trust, proof, sharing, isLinked, claims);
+        return Objects.hash(name, path, lastSeen, trust, proof, sharing, isLinked, claims);
     }
 
     @Override

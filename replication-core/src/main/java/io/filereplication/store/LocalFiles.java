@@ -52,18 +52,21 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /**
      * Hashes the file at the entry's path and remembers the result. Reads at most {@code bytesPerSecond}; 0 means no limit.
      *
-     * @return {@link Presence#HERE}, or {@link Presence#ABSENT} if there is no file or another content
+     * @return {@link Presence#HERE}, or {@link Presence#ABSENT} if there is no file or its content differs
      */
     Presence verify(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException;
 
     /**
-     * Passes every file below the root to {@code each}, in no order, if its path begins with {@code prefix} and this node has not
-     * published the file. While {@link #distrust} has a reason, the files that this node has published for another manifest are
-     * included. A directory below the root that cannot be read is reported and passed.
+     * Passes each file on the disk to {@code visitor}, in no order, if its path begins with {@code prefix} and this
+     * node has not published it. While the manifest is {@linkplain #distrust distrusted}, published files are included
+     * too. An unreadable subdirectory is reported and skipped.
      */
-    void unpublished(String prefix, Found each) throws StorageException;
+    void unpublished(String prefix, Found visitor) throws StorageException;
 
-    /** Deleted files that the disk has refused to remove, each with the reason. At most {@value #MAX_UNDELETED}. From memory. */
+    /**
+     * Returns up to {@value #MAX_UNDELETED} files that the log has deleted, but that could not be removed from the
+     * disk, each with the reason. From memory.
+     */
     default Map<FilePath, String> undeleted() {
         return Map.of();
     }
@@ -80,9 +83,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     void opened() throws StorageException;
 
     /**
-     * Returns the reason why no files are removed or collected, or null. The reason is a manifest with another history than the
-     * journal, or an older one. This happens if the Raft directory was lost, restored or taken from another cluster.
-     * From memory.
+     * Returns why the store distrusts the manifest and therefore deletes no files, or null. A manifest is distrusted if
+     * it is older than the journal or has a different history. This happens if the Raft directory was lost, restored or
+     * taken from another cluster. From memory.
      */
     @Nullable
     String distrust();
@@ -91,15 +94,15 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     @Nullable
     Journaled journaled();
 
-    /** The journal's knowledge of the log. */
+    /** The position in the Raft log that the journal has recorded last. */
     record Journaled(UUID history, long index) {}
 
     /** Returns the files that this node removes after {@link #trust}. There are none while {@link #distrust} returns null. */
     Surplus surplus() throws StorageException;
 
     /**
-     * Returns the kept files of the former history whose paths now have another content, in path order. There are none while
-     * {@link #distrust} returns null. From memory.
+     * Returns the files of the former history that the distrusted manifest has replaced with different content, in path
+     * order. There are none while {@link #distrust} returns null. From memory.
      */
     List<DeletedFile> displaced();
 
@@ -107,9 +110,9 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     void trust() throws StorageException;
 
     /**
-     * Opens the partial file of {@code entry} to receive the missing bytes, and reserves space for it; see {@link FreeSpace}.
-     * No byte is missing if this node has a content above 1 MiB under another path, or has its parts; the call
-     * may then take as long as a local copy.
+     * Opens the partial file of {@code entry} to receive the missing bytes, and reserves space for it; see
+     * {@link FreeSpace}. A file above 1 MiB is returned complete if this node has its content under another path, or
+     * has the parts from which it is concatenated. The call may then take as long as a local copy.
      *
      * @throws StorageException with {@link StorageException.Kind#NO_ROOM} if the file does not fit
      */
@@ -121,22 +124,28 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     /** Returns true if this many bytes can be written without deleting anything. */
     boolean hasSpace(long bytes) throws StorageException;
 
-    /** Forgets a recent lack of space, because a view with deleted files is gone. Never blocks. */
+    /**
+     * Tells the store that a view with deleted files was removed, so a recent shortage of space may be over. Never
+     * blocks.
+     */
     void spaceFreed();
 
-    /** Measures the space that new files can get. Looks up every file of the trash, and deletes none early. */
+    /** Measures how much space could be freed for new files. Stats every file of the trash, but evicts none. */
     Reclaimable reclaimable() throws StorageException;
 
     /**
-     * The space for new files, if the garbage and the trash give way.
+     * The space that new files could use if the garbage and the trash were deleted.
      *
-     * @param bytes negative if even the minimum of free space would be lacking
-     * @param linksByInode the number of links in the garbage and the trash, for each file that does not count because
-     *     it has several links
+     * @param bytes negative if the disk would still have less than the required minimum of free space
+     * @param linksByInode files with several hard links are not included in {@code bytes}. For each of them, this is
+     *     the number of its links that are in the garbage or the trash
      */
     record Reclaimable(long bytes, Map<Long, Integer> linksByInode) {}
 
-    /** Opens a partial file for an upload, whose size is unknown. The file reserves space as it grows, and takes none from the trash. */
+    /**
+     * Opens a partial file for an upload, whose size is unknown. The file reserves space as it grows, and never evicts
+     * files from the trash.
+     */
     PartialFile prefetch(FileEntry upload) throws StorageException;
 
     /**
@@ -220,26 +229,36 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     List<Removal> remove(List<FilePath> paths) throws StorageException, InterruptedException;
 
     /**
-     * Tells the store that a change has deleted or replaced these entries, and has registered {@code puts}. The store decides here which files a
-     * user has lost, whether or not this node has published them. Never blocks: the thread that applies the log calls this method.
+     * Tells the store that a change has deleted or replaced these entries, and has registered {@code puts}. The store
+     * decides which of the old files belong in the trash, whether or not this node has published them. Never blocks,
+     * because the thread that applies the log calls this method.
      */
     void deregistered(List<FileEntry> entries, List<FileEntry> puts);
 
-    /** Like {@link #deregistered}, for the difference between the published files and a manifest whose changes were not announced. From memory. */
+    /**
+     * Like {@link #deregistered}, for the differences that a scan has found between the published files and the
+     * manifest, for example after a snapshot. From memory.
+     */
     void compared(List<FileEntry> gone, List<FileEntry> arrived);
 
-    /** Makes the decisions of {@link #deregistered} durable, which otherwise happens soon. Call this before a snapshot ends the replay of their entries. */
+    /**
+     * Writes the decisions of {@link #deregistered} to the journal now instead of in the background. Call this before
+     * taking a snapshot, because a restart does not replay the log entries that the snapshot covers.
+     */
     void recordLosses();
 
-    /** Finds the losses and the puts that a snapshot may have skipped. From memory. Without {@link #recordLosses}, the lost files look like garbage after a restart. */
+    /**
+     * Compares the kept files with the manifest, because an installed snapshot skips puts and deletes. Call
+     * {@link #recordLosses} afterwards, or a restart treats the deleted files as garbage. From memory.
+     */
     void snapshotInstalled();
 
     /** Tells the store the new attributes of a file, for a later restore. Never blocks. */
     void attributesChanged(FileEntry entry);
 
     /**
-     * Returns paths of {@link #deregistered} entries that may still have the deleted file, although the journal does not list it. {@link
-     * #remove} and {@link #change} decide by the content. From memory.
+     * Returns the paths of deleted entries whose file may still be on the disk, although the journal does not list it.
+     * {@link #remove} and {@link #change} remove such a file only if it has the deleted content. From memory.
      */
     List<FilePath> leftovers();
 
@@ -247,14 +266,14 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     void collect() throws StorageException;
 
     /**
-     * Passes each later switch to {@code watcher}, when all its names have changed. The next switch waits for this call, so the order is
-     * that of the disk, and {@code watcher} must not block or do I/O.
+     * Calls {@code watcher} after each switch, in the order of the switches. The next switch waits for the call, so
+     * {@code watcher} must not block or do I/O.
      */
     void watchSwitches(Consumer<Switched> watcher);
 
     /**
-     * Tells {@code watcher} each time that a kept file of a path may have become {@linkplain #isPublishable publishable}, or have ceased to be so
-     * without being published. It must not block or do I/O.
+     * Calls {@code watcher} with the path of a kept file whenever {@link #isPublishable} may have changed for it,
+     * except when the file is published. The watcher must not block or do I/O.
      */
     void watchKept(Consumer<FilePath> watcher);
 
@@ -330,8 +349,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     TrashStatus trash();
 
     /**
-     * Deletes files of the trash for good. Blocks while it deletes them, and then at most {@code timeout} until no log entry can need the
-     * most recent ones, which takes a quorum.
+     * Permanently deletes files of the trash. A recently deleted file must stay until its round is over, and ending a
+     * round needs a quorum. The call waits at most {@code timeout} for such files.
      *
      * @param path empty for all files. Otherwise a file, or a directory with or without a '/' at its end
      */
@@ -344,7 +363,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      * @param oldest when the oldest file lost its path; null if there is none
      * @param time how long files stay; zero if the trash is off
      * @param maxBytes the limit for the sum of the files' {@linkplain TrashLimits#countedBytes counted bytes}; 0 if the trash is off
-     * @param earlyFiles the files that this process has deleted before their time, because of that limit or for free space
+     * @param earlyFiles the files that this process has evicted before they expired, because of that limit or for free space
      */
     record TrashStatus(
             long files, long bytes, @Nullable Instant oldest, Duration time, long maxBytes, long earlyFiles) {}
@@ -354,7 +373,8 @@ public interface LocalFiles extends FileSource, AutoCloseable {
      *
      * @param files the number of files that are gone
      * @param bytes their size
-     * @param remainingFiles the files that are still on the disk or on their way to it, because a log entry or a view may need them. They go as soon as possible
+     * @param remainingFiles the files that are still on the disk or still being fetched, because a log entry or a view
+     *     may need them. They are deleted as soon as possible
      */
     record Emptied(long files, long bytes, long remainingFiles) {}
 
@@ -366,7 +386,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     PendingFile keepDeleted(DeletedFile file) throws StorageException, InterruptedException;
 
     /**
-     * Keeps the content of {@code source} for {@code target} as a hard link, for a change in which the source loses its file.
+     * Keeps the content of {@code source} for {@code target} as a hard link, for a change that moves the file.
      *
      * @return null if the file has at most 1 MiB, is not on this node, or cannot be linked
      */
@@ -374,17 +394,20 @@ public interface LocalFiles extends FileSource, AutoCloseable {
     PendingFile keepLinked(FileEntry source, FilePath target) throws StorageException;
 
     /**
-     * Like {@link #keepLinked}, for a change in which the source keeps its file. The pull of the target makes the copy. The free space must
-     * cover all unfinished copies, because nothing else slows down a client that copies faster than the disk.
+     * Like {@link #keepLinked}, for a change that copies the file. The puller copies the bytes later, before it
+     * publishes the target. The free space must cover all pending copies, because nothing else slows down a client that
+     * requests copies faster than the disk writes them.
      *
-     * @return null also if the disk has no space for this copy and for those that pulls still have to make
+     * @return null in the cases of {@link #keepLinked}, or if the disk has no space for this copy and the pending ones
      */
     @Nullable
     PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException;
 
     // Scrub.
 
-    /** The scrub position that was last passed to {@link #recordScrub}, also by an earlier process. Empty if there is none. */
+    /**
+     * Returns the position that was last passed to {@link #recordScrub}, even before a restart. Empty if there is none.
+     */
     String scrub();
 
     void recordScrub(String progress) throws StorageException;
@@ -450,7 +473,7 @@ public interface LocalFiles extends FileSource, AutoCloseable {
         }
     }
 
-    /** A file for {@link #keep} with verified bytes, and their digests. */
+    /** A complete and verified partial file with its digests, as input for {@link #keep}. */
     record Whole(PartialFile file, PrefixDigests digests) {}
 
     /**
@@ -477,12 +500,15 @@ public interface LocalFiles extends FileSource, AutoCloseable {
         PUBLISHED,
         /** The path already has this content. */
         ALREADY_HERE,
-        /** The manifest has another content at the path, or none. */
+        /** The manifest has different content at the path, or none. */
         SUPERSEDED,
         /** The manifest is being loaded, or an unfinished change or registration in place will publish this path. Try again. */
         POSTPONED,
         FAILED,
-        /** The thread was interrupted first, or another file of the same change failed. The bytes are kept. */
+        /**
+         * The file was not tried, because the thread was interrupted or another file of its change failed. The bytes
+         * are kept.
+         */
         NOT_BEGUN
     }
 

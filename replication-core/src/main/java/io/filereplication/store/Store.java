@@ -71,11 +71,11 @@ public final class Store implements LocalFiles {
     public static final int SYNC_THREADS = 32;
 
     /** A log line names at most this many files. */
-    private static final int MAX_NAMED = 10;
+    private static final int MAX_LOGGED_NAMES = 10;
 
     private static final Logger LOG = LoggerFactory.getLogger(Store.class);
 
-    /** Tests inspect the parts. */
+    /** Not private, because tests inspect it. */
     final StoreParts parts;
 
     private final NodeId self;
@@ -97,10 +97,13 @@ public final class Store implements LocalFiles {
     private final Publisher publisher;
     private final Puts puts;
     private final ChangedAttributes attributes;
-    private final long begunMillis;
-    private final AtomicBoolean isRecordDue = new AtomicBoolean();
-    /** Names of the files that this process has published during {@link #distrust}. Their bytes may be old, but their entries are not. */
-    private final Set<String> ofNewHistory = ConcurrentHashMap.newKeySet();
+    private final long startMillis;
+    private final AtomicBoolean isLossRecordScheduled = new AtomicBoolean();
+    /**
+     * The names of the files that were published while the manifest was distrusted. They belong to the new history even
+     * if their bytes are older, so {@link #displaced} omits them.
+     */
+    private final Set<String> publishedWhileDistrusted = ConcurrentHashMap.newKeySet();
 
     private Store(StoreParts parts, int maxPuts) {
         this.parts = parts;
@@ -114,12 +117,12 @@ public final class Store implements LocalFiles {
         this.collector = parts.collector();
         this.log = parts.log();
         this.switching = parts.switching();
-        this.begunMillis = parts.now();
+        this.startMillis = parts.now();
         this.contents = new ContentInspector(parts);
         this.reuse = new Reuse(parts, contents);
         this.holder = new Holder(parts, contents, reuse);
         this.receiver = new Receiver(parts, contents, reuse);
-        this.leftovers = new Leftovers(journal.appliedIndex(), Instant.ofEpochMilli(begunMillis));
+        this.leftovers = new Leftovers(journal.appliedIndex(), Instant.ofEpochMilli(startMillis));
         this.attributes = new ChangedAttributes(parts);
         this.publisher = new Publisher(parts, contents, reuse, leftovers, attributes);
         this.puts = new Puts(parts, contents, reuse, holder, maxPuts);
@@ -130,13 +133,14 @@ public final class Store implements LocalFiles {
      * second for a million files. Closing the store also closes {@code disk}.
      *
      * @param maxPuts maximum number of concurrent puts, at least 1
-     * @throws StorageException also if the files belong to another group or a newer build; {@code disk} then stays open
+     * @throws StorageException if the disk fails, or the files belong to another group or a newer build; {@code disk}
+     *     then stays open
      */
     public static Store open(Disk disk, StoreHost host, int maxPuts) throws StorageException {
         return open(disk, host, maxPuts, TrashLimits.DEFAULT);
     }
 
-    /** Like {@link #open(Disk, StoreHost, int)}, with other limits of the trash. */
+    /** Like {@link #open(Disk, StoreHost, int)}, with the given limits for the trash. */
     public static Store open(Disk disk, StoreHost host, int maxPuts, TrashLimits limits) throws StorageException {
         if (maxPuts < 1) {
             throw new IllegalArgumentException("maxPuts is " + maxPuts + ", it must be at least 1");
@@ -161,7 +165,7 @@ public final class Store implements LocalFiles {
     private void start() throws StorageException {
         disk.sync(Names.KEPT);
         journal.syncDirectories();
-        // Before the switch, whose links would meet the numbered ones of the last process.
+        // Deletes old temporary files first, because finishing the switch may reuse their numbered names.
         for (String name : disk.list(Names.PARTIAL)) {
             // A file with a second hard link is already kept or published, so it must not be written to.
             if (Names.isOwn(Names.PARTIAL, name)
@@ -176,11 +180,11 @@ public final class Store implements LocalFiles {
         parts.trash().load();
         losses.load();
         reuse.start();
-        nameForeignFiles();
+        warnOfForeignFiles();
     }
 
     /** Logs a warning about foreign files in the store's own directories. The store ignores these files. */
-    private void nameForeignFiles() throws StorageException {
+    private void warnOfForeignFiles() throws StorageException {
         List<String> foreign = new ArrayList<>();
         for (String directory : List.of(Names.OWN, Names.PARTIAL, Names.KEPT, Names.DIGESTS)) {
             for (String name : disk.list(directory)) {
@@ -194,7 +198,7 @@ public final class Store implements LocalFiles {
                     LOG,
                     "ignores files in its own directories that it did not make ({} in all); delete or move them: {}",
                     foreign.size(),
-                    foreign.stream().limit(MAX_NAMED).collect(Collectors.joining(", ")));
+                    foreign.stream().limit(MAX_LOGGED_NAMES).collect(Collectors.joining(", ")));
         }
     }
 
@@ -220,14 +224,14 @@ public final class Store implements LocalFiles {
         if (!journal.isChanging(entry.path())) {
             return contents.lookUp(entry);
         }
-        // The running switch may take the file, although its content is registered again.
+        // Waits for the running switch, which may remove the file even if its content has been registered again.
         return parts.betweenSwitches(() -> contents.lookUp(entry));
     }
 
     @Override
     public boolean exists(FilePath path) throws StorageException {
-        Seen seen = contents.stat(path, journal.get(path));
-        return seen != null && seen.isFile();
+        Seen onDisk = contents.stat(path, journal.get(path));
+        return onDisk != null && onDisk.isFile();
     }
 
     @Override
@@ -237,7 +241,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public void doubt(FilePath path, Sha256 sha256) throws StorageException {
-        // In this order, so that a file that is being kept right now gets one of the two marks.
+        // The partial file is marked first, so that a file that is moving to kept/ cannot miss both marks.
         receiver.doubt(path, sha256);
         contents.doubt(path, sha256);
     }
@@ -263,33 +267,33 @@ public final class Store implements LocalFiles {
         OpenFile opened = puts.open(path, sha256, sizeBytes);
         if (opened == null) {
             Disk.Reader in = readPublishedOrKept(path, sha256, sizeBytes);
-            opened = opened(path, in != null ? in : readRenamed(path, sha256, sizeBytes), sha256);
+            opened = withDigests(path, in != null ? in : readRenamed(path, sha256, sizeBytes), sha256);
         }
         if (opened != null) {
             return new Opening.Opened(opened);
         }
-        PublishedFile known = journal.get(path);
-        Seen seen = contents.stat(path, known);
-        boolean isOther = known != null
-                && !known.isDoubted()
-                && known.isStill(seen)
-                && !known.entry().hasContent(sha256, sizeBytes);
-        boolean mayBe = seen != null
-                && seen.isFile()
-                && seen.stamp().sizeBytes() == sizeBytes
-                && !isOther
-                && !parts.foreign().isOther(path, sha256, seen.stamp())
-                && !parts.foreign().isUnreadable(path, seen.stamp());
-        if (mayBe) {
+        PublishedFile recorded = journal.get(path);
+        Seen onDisk = contents.stat(path, recorded);
+        boolean hasOtherContent = recorded != null
+                && !recorded.isDoubted()
+                && recorded.isStill(onDisk)
+                && !recorded.entry().hasContent(sha256, sizeBytes);
+        boolean mayHaveContent = onDisk != null
+                && onDisk.isFile()
+                && onDisk.stamp().sizeBytes() == sizeBytes
+                && !hasOtherContent
+                && !parts.foreign().isOther(path, sha256, onDisk.stamp())
+                && !parts.foreign().isUnreadable(path, onDisk.stamp());
+        if (mayHaveContent) {
             return new Opening.NotReady();
         }
         opened = openTrash(path, sha256, sizeBytes);
         return opened == null ? new Opening.NotHere() : new Opening.Opened(opened);
     }
 
-    /** A reader, or a peer that makes a view, may need a file long after it was replaced. */
+    /** Opens a copy in the trash, because a reader or a peer's view may need a file long after it was replaced. */
     private @Nullable OpenBytes openTrash(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
-        OpenBytes opened = opened(path, parts.trash().open(path, sha256, sizeBytes), sha256);
+        OpenBytes opened = withDigests(path, parts.trash().open(path, sha256, sizeBytes), sha256);
         boolean isIntact = false;
         try {
             isIntact = opened != null
@@ -312,8 +316,8 @@ public final class Store implements LocalFiles {
     }
 
     /**
-     * Opens a kept file that was published, or replaced by its copy, during the first attempt. The disk has the new name before memory
-     * has it, so this method waits for a rename that is still running.
+     * Retries a read that may have missed a kept file because the file was being published or replaced by a copy. The
+     * records in memory are updated after the rename, so this method waits for a running switch.
      */
     private Disk.@Nullable Reader readRenamed(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         // The checks follow the order in which a file moves: kept, in a switch, published.
@@ -341,7 +345,8 @@ public final class Store implements LocalFiles {
         return in;
     }
 
-    private @Nullable OpenBytes opened(FilePath path, Disk.@Nullable Reader in, Sha256 sha256) throws StorageException {
+    private @Nullable OpenBytes withDigests(FilePath path, Disk.@Nullable Reader in, Sha256 sha256)
+            throws StorageException {
         if (in == null) {
             return null;
         }
@@ -357,9 +362,9 @@ public final class Store implements LocalFiles {
     }
 
     @Override
-    public void unpublished(String prefix, Found each) throws StorageException {
+    public void unpublished(String prefix, Found visitor) throws StorageException {
         boolean isTrusted = distrust() == null;
-        new UnpublishedWalk(disk, log, prefix, path -> isTrusted && journal.get(path) != null, each).run();
+        new UnpublishedWalk(disk, log, prefix, path -> isTrusted && journal.get(path) != null, visitor).run();
     }
 
     @Override
@@ -381,22 +386,24 @@ public final class Store implements LocalFiles {
 
     private void compareHistories() throws StorageException {
         UUID history = manifest.history();
-        String known = journal.note(Note.HISTORY);
-        String why = null;
-        if (known.isEmpty()) {
+        String recorded = journal.note(Note.HISTORY);
+        String reason = null;
+        if (recorded.isEmpty()) {
             if (history != null) { // like trust(), this resets the journal's index, which may be from another history
                 note(Map.of(Note.DISTRUST, "", Note.HISTORY, history.toString()));
             }
-        } else if (history == null || !known.equals(history.toString())) {
-            why = "The files here belong to the history " + known + ", but the manifest has the history " + history;
+        } else if (history == null || !recorded.equals(history.toString())) {
+            reason = "The files here belong to the history " + recorded + ", but the manifest has the history "
+                    + history;
         } else if (manifest.appliedIndex() < journal.appliedIndex()) {
-            why = "The files here were published up to log entry " + journal.appliedIndex()
+            reason = "The files here were published up to log entry " + journal.appliedIndex()
                     + ", but the manifest ends at " + manifest.appliedIndex();
         }
-        if (why != null) {
+        if (reason != null) {
             note(Map.of(
                     Note.DISTRUST,
-                    why + ": the Raft directory was lost or restored, or belongs to another cluster. No file is removed"
+                    reason
+                            + ": the Raft directory was lost or restored, or belongs to another cluster. No file is removed"
                             + " here until the manifest is accepted with acceptManifestAsync (noticed at "
                             + Instant.ofEpochMilli(parts.now()) + ")"));
         }
@@ -408,8 +415,8 @@ public final class Store implements LocalFiles {
 
     @Override
     public @Nullable String distrust() {
-        String why = journal.note(Note.DISTRUST);
-        return why.isEmpty() ? null : why;
+        String reason = journal.note(Note.DISTRUST);
+        return reason.isEmpty() ? null : reason;
     }
 
     @Override
@@ -419,7 +426,7 @@ public final class Store implements LocalFiles {
                     ? null
                     : new Journaled(UUID.fromString(journal.note(Note.HISTORY)), journal.appliedIndex());
         } catch (IllegalArgumentException e) {
-            // No history was noted yet.
+            // The journal has not recorded a history yet.
             return null;
         }
     }
@@ -451,8 +458,8 @@ public final class Store implements LocalFiles {
         if (distrust() == null) {
             return List.of();
         }
-        Instant since = journal.distrustedAt();
-        // Nothing leaves kept/ meanwhile.
+        Instant distrustedAt = journal.distrustedAt();
+        // The collector does not run while the manifest is distrusted, so all these files are still in kept/.
         return losses.all()
                 .map(Removed::file)
                 .sorted(Comparator.comparing((DeletedFile file) -> file.entry().path())
@@ -461,8 +468,8 @@ public final class Store implements LocalFiles {
                     FileEntry registered = manifest.get(file.entry().path());
                     return registered != null
                             && !registered.hasContentOf(file.entry())
-                            && !ofNewHistory.contains(Names.of(file.entry()))
-                            && (since == null || wasHereAt(since, file));
+                            && !publishedWhileDistrusted.contains(Names.of(file.entry()))
+                            && (distrustedAt == null || wasHereAt(distrustedAt, file));
                 })
                 .toList();
     }
@@ -479,7 +486,7 @@ public final class Store implements LocalFiles {
     public void trust() throws StorageException {
         parts.runBetweenSwitches(() -> {
             note(Map.of(Note.DISTRUST, "", Note.HISTORY, String.valueOf(manifest.history())));
-            ofNewHistory.clear();
+            publishedWhileDistrusted.clear();
         });
     }
 
@@ -532,8 +539,8 @@ public final class Store implements LocalFiles {
 
     @Override
     public long received(FileEntry entry) throws StorageException {
-        Seen seen = disk.stat(Names.inPartial(Names.of(entry)));
-        return seen == null ? 0 : seen.stamp().sizeBytes();
+        Seen onDisk = disk.stat(Names.inPartial(Names.of(entry)));
+        return onDisk == null ? 0 : onDisk.stamp().sizeBytes();
     }
 
     @Override
@@ -550,19 +557,19 @@ public final class Store implements LocalFiles {
 
     @Override
     public Changed publish(List<FileEntry> files) {
-        return noteHistory(files, publisher.publish(files));
+        return trackIfDistrusted(files, publisher.publish(files));
     }
 
     @Override
     public Changed change(List<FileEntry> files, List<FilePath> removed, BooleanSupplier isDue) {
-        return noteHistory(files, publisher.change(files, removed, isDue));
+        return trackIfDistrusted(files, publisher.change(files, removed, isDue));
     }
 
-    private Changed noteHistory(List<FileEntry> files, Changed changed) {
+    private Changed trackIfDistrusted(List<FileEntry> files, Changed changed) {
         if (distrust() != null) {
             for (int i = 0; i < files.size(); i++) {
                 if (changed.files().get(i).result() == Result.PUBLISHED) {
-                    ofNewHistory.add(Names.of(files.get(i)));
+                    publishedWhileDistrusted.add(Names.of(files.get(i)));
                 }
             }
         }
@@ -583,7 +590,7 @@ public final class Store implements LocalFiles {
         }
         List<Kept> unpublished = losses.changed(entries, puts);
         collector.removed(unpublished);
-        if (!unpublished.isEmpty() && isRecordDue.compareAndSet(false, true)) {
+        if (!unpublished.isEmpty() && isLossRecordScheduled.compareAndSet(false, true)) {
             scheduler.executeSoon(this::recordLosses);
         }
     }
@@ -606,13 +613,13 @@ public final class Store implements LocalFiles {
 
     @Override
     public void recordLosses() {
-        isRecordDue.set(false);
+        isLossRecordScheduled.set(false);
         if (!journal.hasUnwritten()) {
             return;
         }
         try {
             parts.runBetweenSwitches(() -> {
-                if (journal.hasUnwritten()) { // a switch has often recorded them by now
+                if (journal.hasUnwritten()) { // the switch that held the lock may have written the losses
                     kept.sync();
                     journal.write(JournalRecord.ofSwitch(parts.now(), manifest.appliedIndex(), List.of(), List.of()));
                 }
@@ -666,12 +673,12 @@ public final class Store implements LocalFiles {
             throws StorageException {
         Set<PublishedFile> overwritten = new HashSet<>();
         for (FileEntry file : files) {
-            PublishedFile known = journal.get(file.path());
-            if (known != null && known.has(file) && contents.isOverwritten(known)) {
-                overwritten.add(known);
+            PublishedFile recorded = journal.get(file.path());
+            if (recorded != null && recorded.has(file) && contents.isOverwritten(recorded)) {
+                overwritten.add(recorded);
             }
         }
-        // Other programs take no lock, and may rename a file to one of the paths meanwhile.
+        // Each file is checked again after it is linked, because another program may replace it at any time.
         return link(files, directory, created, overwritten, this::isUnchanged);
     }
 
@@ -688,25 +695,25 @@ public final class Store implements LocalFiles {
             Set<PublishedFile> overwritten,
             Predicate<PublishedFile> checkAfterLink)
             throws StorageException {
-        List<PublishedFile> fromPaths = new ArrayList<>();
-        List<Kept> used = new ArrayList<>();
+        List<PublishedFile> publishedSources = new ArrayList<>();
+        List<Kept> keptSources = new ArrayList<>();
         switching.lock();
         try {
             Map<String, String> links = new LinkedHashMap<>();
             for (FileEntry file : files) {
                 String source = file.path().value();
-                PublishedFile known = journal.get(file.path());
-                if (known != null
-                        && known.has(file)
-                        && !overwritten.contains(known)
+                PublishedFile recorded = journal.get(file.path());
+                if (recorded != null
+                        && recorded.has(file)
+                        && !overwritten.contains(recorded)
                         && !contents.hasTwin(file.path())) {
-                    fromPaths.add(known);
+                    publishedSources.add(recorded);
                 } else {
                     Kept copy = kept.use(Names.of(file));
                     if (copy == null) {
                         return Optional.of(file);
                     }
-                    used.add(copy);
+                    keptSources.add(copy);
                     if (kept.stat(copy.name()) == null) {
                         return Optional.of(file);
                     }
@@ -715,12 +722,12 @@ public final class Store implements LocalFiles {
                 links.put(file.path().value(), source);
             }
             disk.show(links, directory, created);
-            return fromPaths.stream()
+            return publishedSources.stream()
                     .filter(checkAfterLink.negate())
                     .findFirst()
                     .map(PublishedFile::entry);
         } finally {
-            used.forEach(kept::release);
+            keptSources.forEach(kept::release);
             switching.unlock();
         }
     }
@@ -752,7 +759,7 @@ public final class Store implements LocalFiles {
 
     @Override
     public long lastSwitch() {
-        return begunMillis + journal.switches();
+        return startMillis + journal.switches();
     }
 
     // Puts.
@@ -791,7 +798,8 @@ public final class Store implements LocalFiles {
     public Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
         switching.lockInterruptibly();
         try {
-            // Otherwise a power loss could give a deleted file its path again, and the next start would keep it.
+            // Makes earlier deletes durable. If a power loss undid one, the next start would put that file in the
+            // trash.
             journal.syncDirectories();
         } finally {
             switching.unlock();
@@ -799,14 +807,14 @@ public final class Store implements LocalFiles {
         Emptied emptied = collector.emptyTrash(path, timeout);
         switching.lockInterruptibly();
         try {
-            // Otherwise the next start would take the equal bytes of a failed put for a file that an old record has
-            // lost. Even an empty trash needs this, because the file may have left earlier.
+            // Drops the journal's records of deleted files. After a restart, such a record could make the bytes of a
+            // failed put with equal content restorable. Records outlive their files, so an empty trash needs this too.
             journal.forgetRemoved(parts.now(), manifest.appliedIndex());
         } catch (StorageException e) {
             if (emptied.remainingFiles() == 0) {
                 throw e;
             }
-            // The result is incomplete anyway, and the remaining files tell the caller more.
+            // The result already reports an incomplete emptying, and its counts are more useful than this error.
             log.failure(LOG, "cannot write a new journal after emptying the trash; will retry", e);
         } finally {
             switching.unlock();
