@@ -70,7 +70,7 @@ final class CommitsTest {
     }
 
     @Test
-    void logsConflictIfTheSameTermBeginsWithOtherChanges() {
+    void logsConflictIfTheSameTermStartsWithDifferentEntries() {
         List<Commit> one = List.of(new Commit(3, 11, 5), new Commit(3, 20, 0));
 
         assertThat(Commits.conflict(one, List.of(new Commit(3, 11, 6)))).isTrue();

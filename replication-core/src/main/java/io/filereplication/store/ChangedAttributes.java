@@ -13,18 +13,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings new attributes of unchanged files into the journal, in the background or before the next switch. Otherwise a restore would bring
- * back the attributes that a file had when it was published. Thread-safe.
+ * Writes changed attributes to the journal for files whose content is unchanged, in the background or before the next
+ * switch. Otherwise a restore would bring back the attributes that a file had when it was published. Thread-safe.
  */
 final class ChangedAttributes {
     private static final Logger LOG = LoggerFactory.getLogger(ChangedAttributes.class);
-    /** Further files keep their old attributes in the journal until a scan finds them. */
+    /** Maximum number of queued updates. Further updates are dropped, and the next scan writes them to the journal. */
     private static final int MAX_WAITING = 16_384;
 
     private final StoreParts parts;
     private final Scheduler scheduler;
     private final Journal journal;
-    /** The newest entries, by their name in {@code kept/}. Guarded by this. */
+    /** The newest queued entry of each file, keyed by the file's name in {@code kept/}. Guarded by this. */
     private Map<String, FileEntry> waiting = new LinkedHashMap<>();
 
     ChangedAttributes(StoreParts parts) {
@@ -33,7 +33,7 @@ final class ChangedAttributes {
         this.journal = parts.journal();
     }
 
-    /** Never blocks: the thread that applies the log calls this method. */
+    /** Queues the entry's attributes for the journal. Never blocks, because the apply thread calls this method. */
     void add(FileEntry entry) {
         boolean isFirst;
         synchronized (this) {
@@ -53,7 +53,7 @@ final class ChangedAttributes {
         return taken;
     }
 
-    /** Records the waiting attributes. Requires the store's lock. */
+    /** Writes the queued attributes to the journal. Requires the store's lock. */
     void record() {
         List<PublishedFile> files = new ArrayList<>();
         for (FileEntry entry : take()) {
@@ -66,7 +66,8 @@ final class ChangedAttributes {
             return;
         }
         try {
-            // The journal's own index, because this record says nothing about other entries of the log.
+            // Do not advance the journal's applied index, because this record does not cover the other log entries
+            // since then.
             JournalRecord record = JournalRecord.ofSwitch(parts.now(), journal.appliedIndex(), files, List.of());
             journal.write(record);
             journal.apply(record);

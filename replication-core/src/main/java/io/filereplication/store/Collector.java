@@ -39,33 +39,43 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Releases the names in {@code kept/} whose claims have ended: a file that a user has lost goes to the {@link Trash}, and any other is deleted.
+ * The garbage collector of {@code kept/}. It moves files that a user has deleted or replaced to the {@link Trash}, and
+ * deletes the other files that are no longer needed.
  *
  * <p>A file may leave {@code kept/} if all of these are true:
  * <ul>
- *   <li>no wanted entry that is missing on this node needs the file
+ *   <li>this node does not need the file to publish an entry that is still missing here
  *   <li>no code in this process uses the file
  *   <li>the round in which the file was promised is over
  *   <li>if the file was published through a link, that link is durable
  * </ul>
  *
- * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the kept files. A put
- * that relied on the promise was then either applied and announced here before the manifest was read, or can never be applied.
+ * <p>The order of the checks matters: read the round, then the manifest, then compare the promise under the lock of the
+ * kept files. A put that relied on the promise was then either applied and announced here before the manifest was read,
+ * or can never be applied.
  *
- * <p>A large change takes many rounds. So the collector spares the bytes of unregistered puts until a scan runs or space is needed.
+ * <p>The puts of a large change may wait many rounds for their commit. The collector therefore leaves the files of
+ * unregistered puts alone until a scan runs or space is needed.
  *
- * <p>Thread-safe. One collection runs at a time. If files wait for the end of a round, the collector requests it, and then runs again.
+ * <p>Thread-safe. One collection runs at a time. If files wait for the end of a round, the collector requests it, and
+ * then runs again.
  */
 final class Collector {
     /** Delay before the collector requests the end of a round. */
-    private static final Duration ROUND = Duration.ofSeconds(10);
-    /** Replaces {@link #ROUND} if disk space or heap is needed. */
-    private static final Duration URGENT_ROUND = Duration.ofSeconds(1);
-    /** Replaces {@link #ROUND} if the files only go to the trash, which gets a directory each time, or are second names of published files. */
-    private static final Duration LATE_ROUND = Duration.ofMinutes(1);
-    /** This many second names need about 10 MB of heap. */
+    private static final Duration ROUND_END_DELAY = Duration.ofSeconds(10);
+    /** The shorter delay before ending a round, used when disk space or heap must be freed. */
+    private static final Duration URGENT_ROUND_END_DELAY = Duration.ofSeconds(1);
+    /**
+     * The longer delay before ending a round, used when collecting would free no space: the files either move to the
+     * trash, where each batch creates a directory, or are hard links to published files.
+     */
+    private static final Duration LONG_ROUND_END_DELAY = Duration.ofMinutes(1);
+    /**
+     * Collection becomes urgent when this many kept files are hard links to published files. Their records take about
+     * 10 MB of heap.
+     */
     private static final int MAX_SECOND_NAMES = 32_768;
-    /** More than the files of the largest change. */
+    /** Size limit of {@link #abandoned}. It exceeds the maximum number of files in one change. */
     private static final int MAX_ABANDONED = 16_384;
 
     private static final Duration POLL = Duration.ofMillis(50);
@@ -83,24 +93,28 @@ final class Collector {
     private final NodeLog log;
 
     private final Lock collecting;
-    /** The names that were abandoned for space since the last scan. Guarded by {@link #collecting}. */
+    /**
+     * Names of the files of unregistered puts that were given up to free space since the last scan. Guarded by
+     * {@link #collecting}.
+     */
     private final Set<String> abandoned = new HashSet<>();
     /** True while a planned collection waits for a worker or for the lock. */
     private final AtomicBoolean isQueued = new AtomicBoolean();
     /** True once the writer session of this process is open. Until then, nothing is deleted. */
     private volatile boolean isOpened;
 
-    // Estimates of the files that wait for a collection. They have no lock, because the apply thread counts too.
+    // These three counters estimate how much is waiting for collection. They are atomic because the apply thread
+    // updates them and must not block.
     private final AtomicLong lostBytes = new AtomicLong();
     private final AtomicLong removedFiles = new AtomicLong();
     private final AtomicLong secondNames = new AtomicLong();
 
-    // Guarded by this.
-    private @Nullable Next next;
+    // The scheduled collection, or null. Guarded by this.
+    private @Nullable ScheduledCollection next;
     private boolean isClosed;
 
-    /** The next collection. It first ends {@code round}, unless that is over. */
-    private record Next(long dueNanos, long round, Cancellable timer) {}
+    /** A scheduled collection. Before it runs, it requests the end of {@code round} if that round is still current. */
+    private record ScheduledCollection(long dueNanos, long round, Cancellable timer) {}
 
     Collector(
             Disk disk,
@@ -129,7 +143,10 @@ final class Collector {
         this.collecting = host.scheduler().newLock();
     }
 
-    /** Called when the writer session of this process is open. Later calls have no effect. Requires the store's lock. */
+    /**
+     * Enables collection. Called when the writer session of this process is open. Later calls have no effect. Requires
+     * the store's lock.
+     */
     void opened() {
         if (!isOpened) {
             kept.opened();
@@ -142,9 +159,9 @@ final class Collector {
         return isOpened && host.manifest().isSettled() && journal.trusts(host.manifest());
     }
 
-    // Events.
+    // Events that schedule a collection.
 
-    /** Plans the collection of the files that a switch has taken or replaced. Does no I/O. */
+    /** Schedules the collection of the files that a switch has removed or replaced. Does no I/O. */
     void switched(Switched effect) {
         removed(Stream.concat(effect.removed().stream(), effect.replaced().values().stream())
                 .map(entry -> kept.get(Names.of(entry)))
@@ -153,18 +170,22 @@ final class Collector {
         trash.published(effect.published());
     }
 
-    /** Plans the collection of kept files that have lost their path or their registration. Does no I/O. */
+    /** Schedules the collection of kept files whose entries were deleted or replaced. Does no I/O. */
     void removed(List<Kept> files) {
-        planFor(files, host.round().getAsLong());
+        scheduleFor(files, host.round().getAsLong());
     }
 
-    /** Ends a use. Deletes the file if that was its last claim, or plans a collection for the end of the other claims. */
+    /**
+     * Releases the caller's use of a kept file. Deletes the file if nothing else needs it, or schedules a collection if
+     * it may be deleted only later.
+     */
     void release(Kept used) {
         kept.release(used);
         if (kept.get(used.name()) == null || !isAllowed()) {
             return;
         }
-        // The order of a collection: the round, the record, the manifest, and only then the lock of the name.
+        // Keep the order that the class comment explains: read the round, the file's record and the manifest before
+        // locking the file's name.
         long round = host.round().getAsLong();
         Kept known = kept.get(used.name());
         Kept file = known == null ? null : losses.review(known);
@@ -172,35 +193,35 @@ final class Collector {
             return;
         }
         boolean isGone = !file.isRemoved() && file.isFree(round) && remove(file, round, null);
-        if (!isGone && !isSpared(file)) {
-            planFor(List.of(file), file.promisedUntil());
+        if (!isGone && !isExempt(file)) {
+            scheduleFor(List.of(file), file.promisedUntil());
         }
     }
 
-    /** Ends the current round soon, and collects. */
+    /** Schedules an urgent collection, which first ends the current round. */
     void hurry() {
-        plan(URGENT_ROUND, host.round().getAsLong());
+        schedule(URGENT_ROUND_END_DELAY, host.round().getAsLong());
     }
 
-    // Kinds of files.
+    // Classification of kept files.
 
     boolean isForTrash(Kept file) {
         return file.isLost() && trash.takes(deleted(file));
     }
 
-    private static boolean isSpared(Kept file) {
+    private static boolean isExempt(Kept file) {
         return file.isForeign() || (file.expectsPut() && !file.isRemoved());
     }
 
-    /** Returns true if the path of the file has its content, too. */
+    /** Returns true if the same content is already published at the kept file's path. */
     private boolean isSecondName(Kept file) {
         PublishedFile published = file.path() == null ? null : journal.get(file.path());
         return published != null && file.hasContentOf(published.entry());
     }
 
     /**
-     * Returns true if the file has the bytes of an entry that is missing here and is registered or part of an unfinished change. A removed file
-     * is also needed until it has lost its path.
+     * Returns true if this node still has to publish the file, for a registered entry or an unfinished change. Also
+     * returns true for a deleted or replaced file until a switch has removed it from its path.
      */
     private boolean isNeeded(Kept file, Predicate<String> isMissing) {
         FilePath path = file.path();
@@ -230,9 +251,12 @@ final class Collector {
                 .collect(Collectors.toSet());
     }
 
-    // Collections. Files whose deletion fails stay for the next one.
+    // Running a collection. A file that cannot be deleted is retried in the next collection.
 
-    /** The collection of a scan. It also takes the bytes of puts that were never registered, and digests without a file. */
+    /**
+     * Runs the full collection that is part of a scan. It also deletes the files of puts that were never registered,
+     * and stored digests whose file is gone.
+     */
     void collect() throws StorageException {
         var unused = collect(() -> {
             abandoned.clear();
@@ -242,8 +266,9 @@ final class Collector {
     }
 
     /**
-     * Also takes the bytes of puts that are not registered, but only once: a file that is requested again belongs to a change that is under way,
-     * which would otherwise never fit.
+     * Runs a collection to free disk space. It also deletes the files of unregistered puts, but each at most once
+     * between two scans. A file that is fetched again belongs to a running change, which could otherwise never
+     * complete.
      *
      * @return the unneeded files that wait for the end of their round
      */
@@ -258,25 +283,25 @@ final class Collector {
         abandonPuts(file -> abandoned.add(file.name()));
     }
 
-    /** Returns the unneeded files that wait for the end of their round. */
+    /** Runs an ordinary collection. Returns the unneeded files that must stay until the round of their promise ends. */
     List<Kept> collectNow() throws StorageException {
         return collect(() -> {});
     }
 
-    private List<Kept> collect(StoreParts.Action<StorageException> first) throws StorageException {
+    private List<Kept> collect(StoreParts.Action<StorageException> preparation) throws StorageException {
         collecting.lock();
         try {
             isQueued.set(false);
             if (!isAllowed()) {
                 return List.of();
             }
-            first.run();
+            preparation.run();
             Stream.of(lostBytes, removedFiles, secondNames).forEach(estimate -> estimate.set(0));
             try {
                 kept.syncLinks(kept.all());
             } catch (StorageException e) {
                 log.failure(LOG, "cannot fsync the directory of a published file; will retry", e);
-                plan(ROUND, Kept.NEVER);
+                schedule(ROUND_END_DELAY, Kept.NEVER);
             }
             long round = host.round().getAsLong();
             List<Kept> unneeded = unneeded();
@@ -285,11 +310,11 @@ final class Collector {
             trash.trim();
             List<Kept> waiting =
                     unneeded.stream().filter(file -> file.isPromisedIn(round)).toList();
-            planFor(waiting, round);
+            scheduleFor(waiting, round);
             if (unneeded.stream().anyMatch(file -> file.isInUse() && (file.isRemoved() || isSecondName(file)))) {
-                plan(LATE_ROUND, Kept.NEVER);
+                schedule(LONG_ROUND_END_DELAY, Kept.NEVER);
             }
-            trash.untilExpiry().ifPresent(pause -> plan(pause, Kept.NEVER));
+            trash.untilExpiry().ifPresent(pause -> schedule(pause, Kept.NEVER));
             return waiting.stream()
                     .filter(file -> !file.isInUse() && !(file.isLinked() && isSecondName(file)))
                     .toList();
@@ -301,17 +326,20 @@ final class Collector {
     private List<Kept> unneeded() {
         List<Kept> all = kept.records()
                 .map(losses::review)
-                .filter(file -> file.hasFile() && !isSpared(file))
+                .filter(file -> file.hasFile() && !isExempt(file))
                 .toList();
         Predicate<String> isMissing =
                 all.stream().allMatch(file -> file.path() != null) ? name -> false : missing()::contains;
         return all.stream().filter(file -> !isNeeded(file, isMissing)).toList();
     }
 
-    /** Stops sparing these kept files, and deletes the idle partial files that no registered file needs. */
-    private void abandonPuts(Predicate<Kept> isMeant) throws StorageException {
+    /**
+     * Makes the selected files of unregistered puts eligible for collection, and deletes the idle partial files that no
+     * registered file needs.
+     */
+    private void abandonPuts(Predicate<Kept> isSelected) throws StorageException {
         kept.all()
-                .filter(file -> file.expectsPut() && isMeant.test(file))
+                .filter(file -> file.expectsPut() && isSelected.test(file))
                 .forEach(file -> kept.update(file.name(), Kept::abandoned));
         List<String> idle = idlePartials();
         Set<String> missing = idle.isEmpty() ? Set.of() : missing();
@@ -369,13 +397,16 @@ final class Collector {
         } catch (StorageException e) {
             log.failure(LOG, "cannot move deleted files to the trash", e);
             if (e.kind() == StorageException.Kind.NO_ROOM) {
-                makeRoomForList(lost, round);
+                freeSpaceForTrashList(lost, round);
             }
         }
     }
 
-    /** Not even a list fits on the disk. Garbage makes room for it, or else the oldest files do. The next collection writes the list. */
-    private void makeRoomForList(List<Kept> lost, long round) throws StorageException {
+    /**
+     * Frees space when the disk is too full even for the trash's list of files. Deletes garbage if there is any, and
+     * otherwise the oldest deleted files. The next collection retries writing the list.
+     */
+    private void freeSpaceForTrashList(List<Kept> lost, long round) throws StorageException {
         abandonOnce();
         boolean hasGarbage = false;
         for (Kept file : unneeded()) {
@@ -394,21 +425,22 @@ final class Collector {
                 needed -= TrashLimits.countedBytes(file.sizeBytes());
             }
         }
-        plan(URGENT_ROUND, Kept.NEVER);
+        schedule(URGENT_ROUND_END_DELAY, Kept.NEVER);
     }
 
     /**
-     * Deletes the file, or renames it to {@code place}. Returns false if the file may not go now or the disk failed.
+     * Deletes the file, or renames it to {@code place}. Returns false if the file is still needed or the disk failed.
      *
-     * @param file the record on which the caller has decided. Meanwhile a switch or the log may have claimed the file
+     * @param file the state on which the caller based its decision. It is checked again, because a switch or a log
+     *     entry may have claimed the file since
      */
     private boolean remove(Kept file, long round, @Nullable String place) {
-        Predicate<Kept> may = now -> now.isFree(round)
-                && now.hasSameRemovalAs(file)
-                && (now.registration() == null || now.entryIn(host.manifest()) != null)
-                && (now.path() == null || !isNeeded(now, name -> true));
+        Predicate<Kept> mayRemove = current -> current.isFree(round)
+                && current.hasSameRemovalAs(file)
+                && (current.registration() == null || current.entryIn(host.manifest()) != null)
+                && (current.path() == null || !isNeeded(current, name -> true));
         try {
-            if (!kept.removeIf(file.name(), may, place)) {
+            if (!kept.removeIf(file.name(), mayRemove, place)) {
                 return false;
             }
         } catch (StorageException e) {
@@ -425,7 +457,10 @@ final class Collector {
         return true;
     }
 
-    /** The trash does not count, because the digests of its files are rarely needed, and can be rebuilt. */
+    /**
+     * Returns true if a published or kept file has this content. Files in the trash are ignored, because their digests
+     * are rarely needed and can be rebuilt.
+     */
     private boolean hasContent(Sha256 sha256) {
         return journal.withContent(sha256).findAny().isPresent()
                 || kept.withContent(sha256).findAny().isPresent();
@@ -444,41 +479,42 @@ final class Collector {
     /** See {@link LocalFiles#emptyTrash}. */
     Emptied emptyTrash(String path, Duration timeout) throws StorageException, InterruptedException {
         String directory = path.isEmpty() || path.endsWith("/") ? path : path + "/";
-        Predicate<FilePath> isMeant =
+        Predicate<FilePath> isSelected =
                 each -> each.startsWith(directory) || each.value().equals(path);
-        Predicate<Kept> mayBeMeant = file -> file.path() == null || isMeant.test(file.path());
+        Predicate<Kept> mayBeSelected = file -> file.path() == null || isSelected.test(file.path());
         List<Removed> waiting;
         List<Removed> discarded;
-        // A slow member gets a file after its deletion, and a failed restore leaves a link.
+        // Also delete kept copies that the trash does not list. They exist if this node received a file after its
+        // deletion, or if a restore has failed.
         List<Kept> unlisted = List.of();
         LongSummaryStatistics sizes;
         collecting.lockInterruptibly();
         try {
             if (isAllowed()) {
-                abandonPuts(mayBeMeant);
+                abandonPuts(mayBeSelected);
                 unlisted = unneeded().stream()
-                        .filter(file -> mayBeMeant.test(file) && !file.isRemoved() && !isSecondName(file))
+                        .filter(file -> mayBeSelected.test(file) && !file.isRemoved() && !isSecondName(file))
                         .toList();
             }
             waiting = losses.all()
-                    .filter(file -> isMeant.test(file.entry().path()))
+                    .filter(file -> isSelected.test(file.entry().path()))
                     .toList();
-            discarded = losses.discard(isMeant);
-            sizes = trash.empty(path, isMeant);
+            discarded = losses.discard(isSelected);
+            sizes = trash.empty(path, isSelected);
         } finally {
             collecting.unlock();
         }
         List<String> others = unlisted.stream().map(Kept::name).toList();
-        // The files of a put that is under way are none of the trash's.
+        // Counts the files that still have to be deleted. Files that a running put needs are not waited for.
         LongSupplier remaining =
                 () -> discarded.stream().filter(losses::remains).count()
                         + others.stream()
                                 .map(kept::get)
-                                .filter(now -> now != null
-                                        && !isSpared(now)
-                                        && !now.isInUse()
-                                        && !isSecondName(now)
-                                        && !isNeeded(now, name -> false))
+                                .filter(current -> current != null
+                                        && !isExempt(current)
+                                        && !current.isInUse()
+                                        && !isSecondName(current)
+                                        && !isNeeded(current, name -> false))
                                 .count();
         Deadline deadline = new Deadline(host.scheduler(), timeout);
         while (remaining.getAsLong() > 0 && isAllowed()) {
@@ -495,58 +531,64 @@ final class Collector {
         return new Emptied(sizes.getCount(), sizes.getSum(), remaining.getAsLong());
     }
 
-    // Planning.
+    // Scheduling of collections.
 
-    /** Plans a collection for these files, which first ends {@code round}. */
-    private void planFor(List<Kept> files, long round) {
-        Duration pause = LATE_ROUND;
+    /**
+     * Schedules a collection of these files after the end of {@code round}. The delay depends on how much the
+     * collection would free.
+     */
+    private void scheduleFor(List<Kept> files, long round) {
+        Duration pause = LONG_ROUND_END_DELAY;
         for (Kept file : files) {
             boolean isSecondName = !file.isRemoved() && isSecondName(file);
             secondNames.addAndGet(isSecondName ? 1 : 0);
             removedFiles.addAndGet(file.isRemoved() ? 1 : 0);
             lostBytes.addAndGet(file.isLost() ? TrashLimits.countedBytes(file.sizeBytes()) : 0);
-            pause = isSecondName || isForTrash(file) ? pause : ROUND;
+            pause = isSecondName || isForTrash(file) ? pause : ROUND_END_DELAY;
         }
         boolean isUrgent = secondNames.get() >= MAX_SECOND_NAMES
                 || removedFiles.get() >= Trash.BATCH_FILES
                 || trash.isFarExceededBy(lostBytes.get());
         if (!files.isEmpty() && isAllowed()) {
-            plan(isUrgent ? URGENT_ROUND : pause, round);
+            schedule(isUrgent ? URGENT_ROUND_END_DELAY : pause, round);
         }
     }
 
-    /** Collects after {@code pause} at the latest, and ends {@code round} before. */
-    private synchronized void plan(Duration pause, long round) {
+    /**
+     * Schedules a collection within {@code pause}, merged with any that is already scheduled. The collection first ends
+     * {@code round}.
+     */
+    private synchronized void schedule(Duration pause, long round) {
         if (isClosed) {
             return;
         }
         long due = host.scheduler().nanoTime() + pause.toNanos();
-        Next before = next;
+        ScheduledCollection before = next;
         long last = before == null ? round : Math.max(round, before.round());
         if (before != null && before.dueNanos() - due <= 0) {
-            next = new Next(before.dueNanos(), last, before.timer());
+            next = new ScheduledCollection(before.dueNanos(), last, before.timer());
             return;
         }
         if (before != null) {
             before.timer().cancel();
         }
-        next = new Next(due, last, host.scheduler().schedule(pause, this::endRound));
+        next = new ScheduledCollection(due, last, host.scheduler().schedule(pause, this::endRound));
     }
 
-    /** Cancels the next collection, because the scheduler may serve other groups for longer. */
+    /** Cancels the scheduled collection, because the scheduler is shared with other groups and outlives this store. */
     synchronized void close() {
         isClosed = true;
         Stream.ofNullable(takeNext()).forEach(planned -> planned.timer().cancel());
     }
 
-    private synchronized @Nullable Next takeNext() {
-        Next taken = next;
+    private synchronized @Nullable ScheduledCollection takeNext() {
+        ScheduledCollection taken = next;
         next = null;
         return taken;
     }
 
     private void endRound() {
-        Next due = takeNext();
+        ScheduledCollection due = takeNext();
         if (due == null) {
             return;
         }
@@ -554,7 +596,7 @@ final class Collector {
             collectSoon();
             return;
         }
-        // After a failure, the collection plans the next attempt.
+        // Collect even if the round could not be ended, because the collection then schedules another attempt.
         var unused = host.endRound().apply(due.round()).whenComplete((done, failure) -> collectSoon());
     }
 
@@ -569,7 +611,7 @@ final class Collector {
             collectNow();
         } catch (StorageException e) {
             log.failure(LOG, "cannot delete kept files; will retry", e);
-            plan(ROUND, Kept.NEVER);
+            schedule(ROUND_END_DELAY, Kept.NEVER);
         }
     }
 }

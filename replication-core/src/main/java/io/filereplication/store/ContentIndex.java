@@ -11,14 +11,17 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds the published paths of a content. Has only files above 1 MiB, at about 60 bytes of heap each. Contents are told apart by 32 bits of
- * their digest, so the caller compares each result with the {@link Journal}. Thread-safe; no I/O.
+ * An index from a SHA-256 to the published paths with that content. It covers only files above 1 MiB, and takes about
+ * 60 bytes of heap for each. A key has only 32 bits of the digest, so the caller compares each result with the
+ * {@link Journal}. Thread-safe; no I/O.
  */
 final class ContentIndex {
-    /** The inode in the key of a doubtful file. Such a file may have any inode by now. */
+    /**
+     * Placeholder for the inode of a file that may have been changed or replaced, so that its real inode is unknown.
+     */
     private static final long DOUBTED = -1;
 
-    /** The path is null in the bound of a range. */
+    /** An index key. {@code path} is null in the keys that serve as bounds of a range query. */
     private record Key(int content, long inode, @Nullable FilePath path) {
         static Key of(PublishedFile file) {
             return new Key(
@@ -32,7 +35,7 @@ final class ContentIndex {
             .thenComparingLong(Key::inode)
             .thenComparing(Key::path, Comparator.nullsFirst(Comparator.naturalOrder())));
 
-    /** Returns true if a file of this size is worth looking for. A smaller one is fetched as fast. */
+    /** Returns true if files of this size are indexed. Fetching a smaller file is as fast as reusing a local copy. */
     static boolean covers(long sizeBytes) {
         return sizeBytes > PrefixDigests.CHUNK_BYTES;
     }
@@ -51,12 +54,12 @@ final class ContentIndex {
         keys.clear();
     }
 
-    /** The paths of the files that are not doubtful. */
+    /** Returns the paths with this content, except those whose file must be hashed again before use. */
     Stream<FilePath> trusted(Sha256 content) {
         return between(content, 0, Long.MAX_VALUE);
     }
 
-    /** The paths that may have this inode. */
+    /** Returns the paths with this content whose inode either is {@code inode} or is unknown. */
     Stream<FilePath> withInode(Sha256 content, long inode) {
         return Stream.concat(between(content, inode, inode + 1), between(content, DOUBTED, 0));
     }

@@ -76,15 +76,18 @@ final class ContentInspector {
             }
             journal.doubt(known);
         }
-        boolean mayBe = seen != null
+        boolean mayMatch = seen != null
                 && seen.isFile()
                 && seen.stamp().sizeBytes() == entry.sizeBytes()
                 && !foreign.isOther(path, entry.sha256(), seen.stamp())
                 && !isKeptToo(entry, seen.stamp());
-        return mayBe ? Presence.UNKNOWN : Presence.ABSENT;
+        return mayMatch ? Presence.UNKNOWN : Presence.ABSENT;
     }
 
-    /** Returns true if {@code kept/} has the content of the file at the path. The file can then be published without another hash. */
+    /**
+     * Returns true if {@code kept/} already has a copy of the file that is at the entry's path. The entry can then be
+     * published without another hash.
+     */
     private boolean isKeptToo(FileEntry entry, FileStamp stamp) {
         Kept file = kept.get(Names.of(entry));
         return file != null
@@ -98,7 +101,10 @@ final class ContentInspector {
         return verify(entry, bytesPerSecond, NO_PROGRESS);
     }
 
-    /** Hashes the file that is published with this content, and returns true if it is intact. A damaged one gets a pull. */
+    /**
+     * Hashes the file that is published with this content, and returns true if it is intact. If it is damaged, requests
+     * a repair from the puller.
+     */
     boolean rehashPublished(FilePath path, Sha256 sha256, LongConsumer progress) throws StorageException {
         PublishedFile known = journal.get(path);
         if (known == null || known.isDoubted() || !known.entry().sha256().equals(sha256)) {
@@ -122,7 +128,7 @@ final class ContentInspector {
         return false;
     }
 
-    /** Hashes an open file. */
+    /** Hashes an open file, and returns true if its digest is {@code sha256}. */
     boolean hasContent(FilePath path, Disk.Reader in, Sha256 sha256) throws StorageException {
         try {
             return hasher.hash(path.value(), in, 0).digests().whole().equals(sha256);
@@ -131,7 +137,7 @@ final class ContentInspector {
         }
     }
 
-    /** Restores the thread's interrupt flag, and returns the failure of {@code work}. */
+    /** Restores the thread's interrupt flag, and returns an exception which says that {@code work} was interrupted. */
     static StorageException interrupted(String work, InterruptedException e) {
         Thread.currentThread().interrupt();
         return new StorageException(StorageException.Kind.INTERRUPTED, work + " was interrupted", e);
@@ -144,7 +150,7 @@ final class ContentInspector {
         try (Disk.Reader in = open(path)) {
             if (in == null || in.stamp().sizeBytes() != entry.sizeBytes()) {
                 if (in != null) {
-                    dropSecondName(entry, in.stamp());
+                    dropDamagedKeptLink(entry, in.stamp());
                 }
                 return lookUp(entry);
             }
@@ -161,36 +167,41 @@ final class ContentInspector {
         }
         Sha256 content = found.digests().whole();
         if (!content.equals(entry.sha256())) {
-            dropSecondName(entry, found.stamp());
+            dropDamagedKeptLink(entry, found.stamp());
         } else if (foreign.hasFailedSync(path, found.stamp())) {
-            // Copy first: these may be the last readable bytes.
+            // The file's fsync has failed, so its bytes may exist only in the page cache. Copy them while they are
+            // readable.
             checkOlderCopy(path, content, found.stamp());
             kept.release(copy(path, content));
         }
         parts.switching().lockInterruptibly();
         try {
             Seen seen = disk.stat(path.value());
-            // A move to a twin keeps the stamp.
+            // Check the spelling too: on a case-insensitive disk, a file that was renamed from "a" to "A" is still
+            // found with the same stamp.
             if (seen == null || !seen.stamp().equals(found.stamp()) || hasTwin(path)) {
                 return lookUp(entry);
             }
-            return conclude(entry, found);
+            return recordHashResult(entry, found);
         } finally {
             parts.switching().unlock();
         }
     }
 
-    /** The file at the path does not have the entry's content. If the kept name of that content has the same inode, its bytes are damaged too. */
-    private void dropSecondName(FileEntry entry, FileStamp atPath) throws StorageException {
-        Kept second = kept.get(Names.of(entry));
-        if (second != null && second.inode() == atPath.inode()) {
+    /**
+     * Called when the published file is damaged. Deletes the entry's kept file if it is a hard link to the same inode,
+     * and so damaged too.
+     */
+    private void dropDamagedKeptLink(FileEntry entry, FileStamp atPath) throws StorageException {
+        Kept keptLink = kept.get(Names.of(entry));
+        if (keptLink != null && keptLink.inode() == atPath.inode()) {
             kept.doubt(entry, atPath.inode());
-            var unused = parts.betweenSwitches(() -> kept.dropDamaged(second));
+            var unused = parts.betweenSwitches(() -> kept.dropDamaged(keptLink));
         }
     }
 
-    /** Records the content of a file. Requires the lock. */
-    private Presence conclude(FileEntry entry, Hashed found) throws StorageException {
+    /** Updates the journal with the result of hashing the file at the entry's path. Requires the store's lock. */
+    private Presence recordHashResult(FileEntry entry, Hashed found) throws StorageException {
         FilePath path = entry.path();
         PublishedFile known = journal.get(path);
         boolean isKnownFile = known != null && known.stamp().equals(found.stamp());
@@ -202,7 +213,8 @@ final class ContentInspector {
         }
         foreign.add(path, found.stamp(), content);
         if (known != null && content.equals(known.entry().sha256())) {
-            // The path has an older version. Its stamp changes if an operator has moved the files to another disk.
+            // The path still has the previously published version, intact. Record its current stamp, which differs if
+            // an operator has moved the files to another disk.
             if (!isKnownFile || known.isDoubted()) {
                 record(new PublishedFile(known.entry(), found.stamp(), false));
             }
@@ -293,7 +305,10 @@ final class ContentInspector {
         });
     }
 
-    /** Marks all names of a file as doubtful, so that {@link Reuse} does not take the damage to another path. */
+    /**
+     * Marks all hard links to this inode as possibly corrupt, so that {@link Reuse} does not spread the damage to
+     * another path.
+     */
     void doubt(Sha256 sha256, FileStamp stamp) throws StorageException {
         kept.doubt(sha256, stamp.inode());
         if (journal.withInode(sha256, stamp.inode()).isEmpty()) {
@@ -311,7 +326,10 @@ final class ContentInspector {
         doubted.forEach(this::verifySoon);
     }
 
-    /** Makes the doubt durable with which a switch has published the file, and requests a pull. Requires the lock. */
+    /**
+     * Records durably that a file which a switch has just published may be corrupt, and requests its repair. Requires
+     * the store's lock.
+     */
     void publishedInDoubt(PublishedFile file) {
         try {
             doubt(file);
@@ -321,7 +339,9 @@ final class ContentInspector {
         verifySoon(file.entry());
     }
 
-    /** Requests a pull for a doubtful published file, if its content is still registered. */
+    /**
+     * Requests that the puller verify and repair a possibly corrupt published file, if its content is still registered.
+     */
     private void verifySoon(FileEntry published) {
         FileEntry registered = parts.manifest().get(published.path());
         if (registered != null && registered.hasContentOf(published)) {
@@ -329,20 +349,23 @@ final class ContentInspector {
         }
     }
 
-    /** Requires the lock. */
+    /** Records in the journal that the file may be corrupt. Requires the store's lock. */
     private void doubt(PublishedFile file) throws StorageException {
         Sha256 sha256 = file.entry().sha256();
         kept.doubt(file.entry(), file.stamp().inode());
-        // Other paths cannot be read without the digests.
+        // Delete the stored digests only if no other path has this content, because reading such a path needs them.
         if (journal.withContent(sha256).allMatch(other -> other.path().equals(file.path()))) {
             digests.drop(sha256, file.entry().sizeBytes());
         }
         record(file.doubted());
     }
 
-    // Files at their paths.
+    // Access to the files at published paths.
 
-    /** Returns the object at {@code path}, or null if a directory above it is a symbolic link or a mount point, or the object is a twin. */
+    /**
+     * Stats {@code path}. Returns null if nothing is there, if a parent is a symbolic link or a mount point, or if the
+     * name on the disk is spelled differently, for example in case.
+     */
     @Nullable
     Seen stat(FilePath path, @Nullable PublishedFile known) throws StorageException {
         Seen seen = disk.stat(path.value());
@@ -361,12 +384,18 @@ final class ContentInspector {
         return true;
     }
 
-    /** Returns true if a segment of {@code path} exists only as a {@linkplain Disk#folding twin}. */
+    /**
+     * Returns true if a segment of {@code path} exists only as a {@linkplain Disk#folding twin}: a different spelling
+     * that the disk treats as the same name, such as {@code A} for {@code a}.
+     */
     boolean hasTwin(FilePath path) throws StorageException {
         return hasTwin(path, new HashMap<>());
     }
 
-    /** A published file that is unchanged needs no listing. {@link Disk#twinOf} explains {@code listed}. */
+    /**
+     * Like {@link #hasTwin(FilePath)}, with the cache {@code listed} of {@link Disk#twinOf}. Skips the directory
+     * listing if the published file is unchanged.
+     */
     private boolean hasTwin(FilePath path, Map<String, String> listed) throws StorageException {
         PublishedFile known = disk.folding() == null ? null : journal.get(path);
         boolean isKnown = known != null && !known.isDoubted() && known.isStill(disk.stat(path.value()));
@@ -421,7 +450,10 @@ final class ContentInspector {
         }
     }
 
-    /** Copies a file to {@code partial/COPY}, verifies it and makes it durable. The caller deletes that name. */
+    /**
+     * Copies a file to the name {@code copy} in {@code partial/}, verifies it and makes it durable. The caller must
+     * rename or delete the copy.
+     */
     FileStamp copy(Disk.@Nullable Reader in, String copy, FilePath path, Sha256 content) throws StorageException {
         try (Disk.Writer out = parts.writeback().write(Names.inPartial(copy))) {
             PrefixHasher copied = new PrefixHasher();
@@ -438,9 +470,12 @@ final class ContentInspector {
         }
     }
 
-    // Kept files.
+    // Verification of kept files.
 
-    /** A verified kept copy is used instead of the file that was {@code hashed} at the path. So hash it again, because it may have decayed. */
+    /**
+     * Hashes an older kept copy of this content again, if there is one. That copy will be used instead of the file that
+     * was just {@code hashed} at the path, and may have become corrupt since it was verified.
+     */
     void checkOlderCopy(FilePath path, Sha256 content, FileStamp hashed) {
         Kept older = kept.get(Names.of(path, content));
         if (older != null && older.isVerified() && older.inode() != hashed.inode()) {
@@ -463,7 +498,8 @@ final class ContentInspector {
     /**
      * Like {@link #digestsOf}, but always hashes the file.
      *
-     * @param trust the least trust that an intact file gets. Only a hash for the file's own promise or path makes it {@link Trust#VERIFIED}
+     * @param trust the minimum trust level of the file if it is intact. Pass {@link Trust#VERIFIED} only if this very
+     *     file is about to be promised or published
      */
     @Nullable
     PrefixDigests hash(Kept used, FilePath path, Sha256 sha256, Trust trust, LongConsumer progress)
@@ -491,9 +527,11 @@ final class ContentInspector {
     }
 
     /**
-     * Deletes a kept file whose hash was wrong, and doubts its other names. Returns false if another file has replaced it.
+     * Deletes a kept file whose hash was wrong, and marks its hard links as possibly corrupt. Returns false if another
+     * file has replaced it.
      *
-     * <p>The doubt comes first, and stops a switch that has changed no name yet. The rest waits for the running switch, which may publish the file.
+     * <p>The file is marked first, which aborts a switch that has not changed any path yet. The deletion waits for the
+     * running switch, which may still have to publish the file.
      */
     private boolean dropDamaged(Kept file, FilePath path, FileStamp damaged) throws StorageException {
         kept.update(file.name(), now -> now.isFile(file.lastSeen()) ? now.doubted() : now);
@@ -506,7 +544,7 @@ final class ContentInspector {
                         && !published.isDoubted()
                         && published.stamp().equals(damaged)
                         && file.hasContentOf(published.entry())) {
-                    journal.doubt(published); // holds even if the record cannot be written
+                    journal.doubt(published); // in memory first, in case the journal write fails
                     doubted.add(published.entry());
                     doubt(published);
                 }

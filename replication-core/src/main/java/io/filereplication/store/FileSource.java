@@ -21,6 +21,9 @@ public interface FileSource {
         return false;
     }
 
-    /** Marks all copies of this content of {@code path} as doubtful. They are hashed before they are used again. Durable on return. */
+    /**
+     * Marks all copies of this content of {@code path} as possibly corrupt. They are hashed before they are used again.
+     * Durable on return.
+     */
     void doubt(FilePath path, Sha256 sha256) throws StorageException;
 }

@@ -25,10 +25,13 @@ final class ForeignFiles {
     /** Files whose fsync failed. They still read correctly, but the disk may not have their bytes. Only a new copy can be trusted. */
     private final Map<FilePath, FileStamp> failedSyncs = bounded();
 
-    /** The files that a repair has found in place of published ones, until their registration begins. */
+    /**
+     * For each path, when a repair first saw that another program had replaced the published file. Cleared when the new
+     * file's registration starts.
+     */
     private final Map<FilePath, Sighting> sightings = bounded();
 
-    /** The number of open registrations in place of each path. The limit of concurrent puts bounds this map. */
+    /** The number of running in-place registrations for each path. The limit of concurrent puts bounds this map. */
     private final Map<FilePath, Integer> registrations = new HashMap<>();
 
     private static <T> Map<FilePath, T> bounded() {
@@ -47,7 +50,7 @@ final class ForeignFiles {
         contents.put(path, new Content(stamp, sha256));
     }
 
-    /** Returns true if the file with this stamp is known to have another content. */
+    /** Returns true if the file with this stamp is known to have a digest other than {@code sha256}. */
     synchronized boolean isOther(FilePath path, Sha256 sha256, FileStamp stamp) {
         Content known = contents.get(path);
         Sha256 found = known != null && known.stamp().equals(stamp) ? known.sha256() : null;
@@ -67,8 +70,8 @@ final class ForeignFiles {
     }
 
     /**
-     * Returns the time since this inode was first seen in place of the published file {@code replaced}. A file that keeps
-     * growing does not become new again, but one that reuses the inode after a repair does.
+     * Returns the time since this inode was first seen in place of the published file {@code replaced}. Appending to
+     * the file does not reset the time. A repair of the path does, even if the next file reuses the inode number.
      */
     synchronized Duration knownFor(FilePath path, FileStamp replaced, long inode, long nowNanos) {
         Sighting first = sightings.get(path);
@@ -80,7 +83,7 @@ final class ForeignFiles {
     }
 
     synchronized void registrationBegun(FilePath path) {
-        sightings.remove(path); // a later version may reuse the inode
+        sightings.remove(path); // a later file at this path may reuse the inode number
         registrations.merge(path, 1, Integer::sum);
     }
 

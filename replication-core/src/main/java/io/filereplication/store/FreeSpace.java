@@ -16,30 +16,35 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.Lock;
 
 /**
- * Makes space for new files, in bytes and in inodes. Only the {@link Collector} also deletes files early, if not even a list of the trash fits.
+ * Frees disk space and inodes for new files. The only other code that deletes files early is the {@link Collector},
+ * when the disk is too full for the trash's list of files.
  *
  * <ol>
- *   <li>Garbage goes first. If it was promised, this class ends the round and waits for that.
- *   <li>The trash goes last, the oldest file first, and only if no garbage is left.
+ *   <li>Unneeded kept files (garbage) are deleted first. If they were promised, this class first ends the round.
+ *   <li>The trash is evicted last, the oldest file first, and only if no garbage is left.
  * </ol>
  *
- * <p>A file is admitted if there is enough to delete, but files are deleted only when its bytes arrive. So a client that announces a large file
- * and sends nothing destroys nothing. A file that has another name, for example in a view, stays because deleting it frees nothing.
+ * <p>A file is admitted if there is enough to delete, but files are deleted only when its bytes arrive. So a client
+ * that announces a large file and sends nothing destroys nothing. A file that has another hard link, for example in a
+ * view, stays because deleting it frees nothing.
  *
- * <p>Thread-safe. The callers must not hold the lock of the switch. No lock is held while a caller waits for a round, and ending a round needs no
- * thread that writes files.
+ * <p>Thread-safe. The callers must not hold the lock of the switch. No lock is held while a caller waits for a round,
+ * and ending a round needs no thread that writes files.
  */
 final class FreeSpace implements SpaceReservations.Reclaimer {
     /** After a failure to free enough, requests for as many bytes or more are rejected at once for this long. */
-    private static final Duration EXHAUSTED = Duration.ofSeconds(1);
+    private static final Duration FAIL_FAST_TIME = Duration.ofSeconds(1);
 
     private static final Duration ROUND_TIMEOUT = Duration.ofSeconds(2);
-    /** This part (1/100) of the trash is freed in addition, so that not every small file starts a collection. */
-    private static final int SPARE_PART = 100;
+    /** Each eviction frees an extra 1/100 of the trash, so that not every small file triggers a collection. */
+    private static final int EXTRA_EVICTION_DIVISOR = 100;
 
     private static final int MIN_INODES = 16;
-    /** Other threads may take the freed space first. */
-    private static final int MAX_TURNS = 5;
+    /**
+     * Maximum number of retries after freeing space. Retries are needed because other threads may use the freed space
+     * first.
+     */
+    private static final int MAX_RETRIES = 5;
 
     private final Disk disk;
     private final SpaceReservations reservations;
@@ -49,7 +54,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     private final StoreHost host;
     private final Lock evicting;
     private final AtomicLong evictions = new AtomicLong();
-    /** In nanoseconds. */
+    /** The {@code nanoTime} until which requests for {@link #exhaustedBytes} or more fail immediately. */
     private volatile long exhaustedUntil;
 
     private volatile long exhaustedBytes;
@@ -70,7 +75,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         return reservations.missing(bytes) <= 0;
     }
 
-    /** Ends {@link #EXHAUSTED} early. */
+    /** Forgets the last failure to free space, so that the next request tries again instead of failing immediately. */
     void forgetShortage() {
         exhaustedUntil = host.scheduler().nanoTime();
     }
@@ -78,7 +83,8 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     /** See {@link LocalFiles#reclaimable}. */
     LocalFiles.Reclaimable reclaimable() throws StorageException {
         List<Kept> waiting = collector.collectNow();
-        // In this order, a file that moves to the trash or is deleted meanwhile is not counted twice.
+        // Count the free space, then the trash, then the kept files. Files move in the opposite direction, so none is
+        // counted twice.
         AtomicLong bytes = new AtomicLong(-reservations.missing(0) - reservations.credits());
         Map<Long, Integer> links = new HashMap<>();
         Trash.PlaceVisitor count = place -> {
@@ -98,21 +104,23 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         return new LocalFiles.Reclaimable(bytes.get(), links);
     }
 
-    /** Returns a reservation that grows with its file, and for which nothing is deleted. */
+    /**
+     * Returns a reservation that grows as its file is written. It uses only free space, and never causes an eviction.
+     */
     Reservation reserveFree() throws StorageException {
         return reservations.reserve(0);
     }
 
-    /** Admits a file of this size, or throws {@link StorageException.Kind#NO_ROOM}. */
+    /** Reserves space for a file of this size, or throws {@link StorageException.Kind#NO_ROOM}. */
     Reservation reserve(long bytes) throws StorageException {
         try {
             return reservations.reserve(bytes, this);
         } catch (StorageException e) {
-            requireShortage(e, bytes);
+            rethrowUnlessReclaimable(e, bytes);
             long waiting = collect().stream()
                     .mapToLong(file -> TrashLimits.countedBytes(file.sizeBytes()))
                     .sum();
-            // A file that does not fit in any case must not empty the trash.
+            // Do not evict anything for a file that would not fit even with an empty trash.
             if (!trash.canFree(reservations.missing(bytes) + reservations.credits() - waiting)) {
                 throw giveUp(e, bytes, waiting > 0);
             }
@@ -123,22 +131,25 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
     @Override
     public <T> T withSpace(long bytes, Attempt<T> attempt) throws StorageException {
         boolean isGarbageGone = false;
-        for (int turn = 0; ; turn++) {
+        for (int retry = 0; ; retry++) {
             long evicted = evictions.get();
             try {
                 return attempt.run();
             } catch (StorageException e) {
-                requireShortage(e, bytes);
-                if (turn == 0) {
+                rethrowUnlessReclaimable(e, bytes);
+                if (retry == 0) {
                     isGarbageGone = deleteGarbage(bytes);
-                } else if (turn == MAX_TURNS || !isGarbageGone || !evict(bytes, evicted)) {
+                } else if (retry == MAX_RETRIES || !isGarbageGone || !evict(bytes, evicted)) {
                     throw giveUp(e, bytes, !isGarbageGone);
                 }
             }
         }
     }
 
-    /** Frees inodes if none is left, because a switch could not create a directory. */
+    /**
+     * Called after a switch has failed for lack of space. Creates a probe file, which triggers an eviction if the disk
+     * has run out of inodes.
+     */
     void afterFailedSwitch() throws StorageException {
         String probe = partials.beginCopy();
         try {
@@ -149,7 +160,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         }
     }
 
-    private void requireShortage(StorageException failure, long bytes) throws StorageException {
+    private void rethrowUnlessReclaimable(StorageException failure, long bytes) throws StorageException {
         if (failure.kind() != StorageException.Kind.NO_ROOM
                 || !collector.isAllowed()
                 || (bytes >= exhaustedBytes && host.scheduler().nanoTime() - exhaustedUntil < 0)) {
@@ -159,21 +170,27 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
 
     private StorageException giveUp(StorageException failure, long bytes, boolean areFilesWaiting) {
         exhaustedBytes = bytes;
-        exhaustedUntil = host.scheduler().nanoTime() + EXHAUSTED.toNanos();
+        exhaustedUntil = host.scheduler().nanoTime() + FAIL_FAST_TIME.toNanos();
         if (areFilesWaiting) {
             collector.hurry();
         }
         return failure;
     }
 
-    /** Deletes the garbage that may go now. Returns the files that wait for the end of their round, and whose deletion frees space. */
+    /**
+     * Deletes the unneeded kept files that are no longer promised. Returns the files whose deletion would free space
+     * but must wait for the end of their round.
+     */
     private List<Kept> collect() throws StorageException {
         return collector.collectForSpace().stream()
                 .filter(file -> disk.isLastName(file.place()))
                 .toList();
     }
 
-    /** Returns false if garbage stays, because its round has not ended. */
+    /**
+     * Deletes unneeded kept files, and ends their round first if necessary. Returns false if some remain because the
+     * round has not ended.
+     */
     private boolean deleteGarbage(long bytes) throws StorageException {
         List<Kept> waiting = collect();
         long round = waiting.stream().mapToLong(Kept::promisedUntil).max().orElse(Kept.NEVER);
@@ -192,7 +209,10 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         return !hasGarbage;
     }
 
-    /** Returns false if the trash cannot help. {@code before} is the number of evictions before the failed attempt. */
+    /**
+     * Evicts files from the trash, and returns false if that cannot free enough. Evicts nothing if another thread has
+     * done so since the eviction count was {@code before}.
+     */
     private boolean evict(long bytes, long before) throws StorageException {
         evicting.lock();
         try {
@@ -204,8 +224,8 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
                 return false;
             }
             var unused = missing > 0
-                    ? trash.free(missing + trash.maxBytes() / SPARE_PART, 0)
-                    : trash.free(0, Math.max(MIN_INODES, trash.files() / SPARE_PART));
+                    ? trash.free(missing + trash.maxBytes() / EXTRA_EVICTION_DIVISOR, 0)
+                    : trash.free(0, Math.max(MIN_INODES, trash.files() / EXTRA_EVICTION_DIVISOR));
             evictions.incrementAndGet();
             return true;
         } finally {

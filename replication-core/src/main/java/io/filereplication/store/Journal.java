@@ -44,8 +44,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This node's list of published files, stored as a write-ahead log. Each switch appends one record with the paths that got a file and the
- * paths that lost theirs:
+ * This node's list of published files, stored as a write-ahead log. Each switch appends one record with the paths that
+ * got a file and the paths that lost theirs:
  *
  * <pre>
  *   journal-4   everything that was published when journal-4 began
@@ -53,28 +53,37 @@ import org.slf4j.LoggerFactory;
  *               given  c.parquet (SHA-256 60a1…, 9 bytes, inode 78)
  * </pre>
  *
- * <p>A journal starts with a checkpoint of everything that was published when it was created, called the <i>beginning</i>. Records of later
- * switches follow. When they are as long as the beginning, the journal is compacted: a new journal replaces the old one.
+ * <p>A journal starts with a checkpoint of everything that was published when it was created. Records of later switches
+ * follow. When they are as large as the checkpoint, the journal is compacted: a new journal replaces the old one.
  *
- * <p>The format is our own, because an embedded database would bring its own recovery, locks and file format, for a map that fits into
- * memory.
+ * <p>The format is our own, because an embedded database would bring its own recovery, locks and file format, for a map
+ * that fits into memory.
  *
- * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the switch with {@link
- * Switch#finish}.
+ * <p><b>Crash safety:</b> a record is durable before the names change. After a crash, the next process completes the
+ * switch with {@link Switch#finish}.
  *
- * <p><b>Format:</b> the header has magic (8 bytes), version (4), group (16) and their CRC32C (4). Each record is preceded by its length (4)
- * and CRC32C (4). Zeros after the last record preallocate space, so that files can be removed when the disk is full.
+ * <p><b>Format:</b> the header has magic (8 bytes), version (4), group (16) and their CRC32C (4). Each record is
+ * preceded by its length (4) and CRC32C (4). Zeros after the last record preallocate space, so that files can be
+ * removed when the disk is full.
  *
  * <p><b>Threads:</b> any thread may read at any time, from memory. Changes require the store's lock.
  */
 final class Journal implements AutoCloseable {
-    /** A new journal begins when the records after the beginning have at least this many bytes and are as long as the beginning. */
+    /**
+     * The journal is compacted when the records after its checkpoint exceed both this size and the size of the
+     * checkpoint.
+     */
     static final long RENEW_BYTES = 16 << 20;
-    /** A new journal also begins when the records have taken this many paths, and more than are left. */
+    /**
+     * The journal is also compacted when its records have removed more than this many paths, and more paths than remain
+     * published.
+     */
     private static final int RENEW_PATHS = 20_000;
     /** Number of bytes by which the file grows at a time. */
     static final int GROW_BYTES = 512 << 10;
-    /** Space reserved for removals. */
+    /**
+     * Preallocated space for records that publish no file, so that files can still be removed when the disk is full.
+     */
     static final int RESERVE_BYTES = 256 << 10;
 
     static final int VERSION = 1;
@@ -86,11 +95,11 @@ final class Journal implements AutoCloseable {
 
     private static final long MAGIC = 0x46524a4f55524e4cL;
     private static final int HEADER_BYTES = Long.BYTES + Integer.BYTES + 2 * Long.BYTES + Integer.BYTES;
-    private static final int CRC_AT = HEADER_BYTES - Integer.BYTES;
+    private static final int CRC_OFFSET = HEADER_BYTES - Integer.BYTES;
     private static final int MAX_RECORD_BYTES = 256 << 20;
     private static final int READ_BYTES = 64 << 10;
-    /** Maximum number of files per record in a beginning. */
-    private static final int FILES_AT_A_TIME = 1_000;
+    /** Maximum number of files per record in a checkpoint. */
+    private static final int FILES_PER_RECORD = 1_000;
 
     /** See {@link LocalFiles#watchPublished}. */
     final List<Consumer<FilePath>> watchers = new CopyOnWriteArrayList<>();
@@ -99,29 +108,38 @@ final class Journal implements AutoCloseable {
     private final GroupId group;
     private final NodeLog log;
     private final ConcurrentSkipListMap<FilePath, PublishedFile> published = new ConcurrentSkipListMap<>();
-    /** Makes each lookup and each change of {@link #published}. */
+    /** A cache in front of {@link #published}. All lookups by path and all updates go through it. */
     private final RecentPaths<PublishedFile> byPath = new RecentPaths<>(published);
-    /** Guards each change of {@link #published}, so that both agree. */
+    /**
+     * Indexes {@link #published} by content. Its monitor guards each update, which keeps the index and the map
+     * consistent.
+     */
     private final ContentIndex index = new ContentIndex();
-    /** The files that have lost their path according to the records, by their name in {@code kept/}, until {@link #takeRemoved}. */
+    /**
+     * The deleted and replaced files that were read from the journal, keyed by their name in {@code kept/}.
+     * {@link #takeRemoved} hands them over at startup.
+     */
     private Map<String, Removed> removed = new HashMap<>();
-    /** Supplies the deleted files for a new journal. */
-    private Supplier<Stream<Removed>> current = () -> removed.values().stream();
+    /** Supplies the deleted files that a compaction writes into the new checkpoint. */
+    private Supplier<Stream<Removed>> removedSupplier = () -> removed.values().stream();
 
     private final Map<String, Removed> unwritten = new ConcurrentHashMap<>();
-    /** Paths in the running switch. */
+    /** The paths that the running switch may change. */
     private final Set<FilePath> changing = ConcurrentHashMap.newKeySet();
 
     private final Map<Note, String> notes = new ConcurrentHashMap<>();
-    /** The time of the record that has the last {@link Note#DISTRUST}; 0 if unknown. */
+    /** The time at which the journal was last found not to match the manifest ({@link Note#DISTRUST}); 0 if unknown. */
     private volatile long distrustMillis;
 
     private volatile long appliedIndex = -1;
 
-    // Guarded by the store's lock.
-    /** The files that each path had according to the records after the beginning. {@link Switch#finish} consumes them at startup. */
+    // The following fields are guarded by the store's lock.
+    /**
+     * The files that each path had according to the records after the checkpoint. {@link Switch#finish} consumes them
+     * at startup.
+     */
     private Map<FilePath, List<PublishedFile>> former = new HashMap<>();
-    /** Directories above the paths in these records. Their names may not be durable. */
+    /** The parent directories of all paths that have changed since the checkpoint. They may still need an fsync. */
     private final Set<String> changedDirectories = new TreeSet<>();
     /** Directories in which this process has created a subdirectory and that were not synced since. */
     private final Set<String> unsyncedDirectories = new HashSet<>();
@@ -131,20 +149,23 @@ final class Journal implements AutoCloseable {
 
     private long number;
     private Disk.@Nullable Writer out;
-    /** End of the beginning in the journal that was read. */
-    private long beginning;
+    /** The offset at which the checkpoint ends in the journal that was loaded. */
+    private long checkpointEnd;
 
     private final AtomicLong switches = new AtomicLong();
     /** Position of the next record. */
     private long end;
     /** Length of the file: records, then zeros. */
     private long allocated;
-    /** When the records reach this position, a new journal begins. */
+    /** The file offset beyond which the journal is compacted. */
     private long renewAt;
-    /** Number of paths that the records after the beginning have taken. The next process needs heap for each. */
+    /** Number of paths removed since the checkpoint. Replaying each removal at the next start takes heap. */
     private long takenPaths;
-    /** True if the last fsync failed, so that the disk may not have the last record, or if that record is revoked. */
-    private boolean damaged;
+    /**
+     * True if the journal must be rewritten before the next append, because the last record's fsync failed or the
+     * record was revoked.
+     */
+    private boolean needsRewrite;
 
     private Journal(Disk disk, GroupId group, NodeLog log) {
         this.disk = disk;
@@ -242,7 +263,10 @@ final class Journal implements AutoCloseable {
 
     // Reading the file.
 
-    /** Reads the journal with this number. Returns false if its beginning is incomplete; the readable part is still loaded. */
+    /**
+     * Reads the journal with this number. Returns false if its checkpoint is incomplete; the readable part is still
+     * loaded.
+     */
     private boolean read(long found) throws StorageException {
         published.keySet().forEach(path -> byPath.set(path, null));
         index.clear();
@@ -265,7 +289,7 @@ final class Journal implements AutoCloseable {
         ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
         if (!RecordCodec.fill(in, header, 0)
                 || header.flip().getLong() != MAGIC
-                || RecordCodec.crc(header.slice(0, CRC_AT)) != header.getInt(CRC_AT)) {
+                || RecordCodec.crc(header.slice(0, CRC_OFFSET)) != header.getInt(CRC_OFFSET)) {
             return false;
         }
         int version = header.getInt();
@@ -311,9 +335,9 @@ final class Journal implements AutoCloseable {
             apply(record);
             end += RecordCodec.FRAME_BYTES + length;
             window.position(window.position() + RecordCodec.FRAME_BYTES + length);
-            if (record.part() == Part.END_OF_BEGINNING) {
+            if (record.part() == Part.END_OF_CHECKPOINT) {
                 complete = true;
-                beginning = end;
+                checkpointEnd = end;
                 renewAt = renewAt(end);
             }
         }
@@ -345,7 +369,10 @@ final class Journal implements AutoCloseable {
         return window.flip();
     }
 
-    /** Call this before the record is applied. */
+    /**
+     * Updates {@link #removed} with the files that this record deletes, replaces or publishes again. Call this before
+     * the record is applied.
+     */
     private void readRemoved(JournalRecord record) {
         if (record.part() == Part.CHANGE) {
             leaving(record).forEach(file -> removed.put(file.name(), file));
@@ -357,8 +384,9 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Returns the files that lose their path in a switch, as every build reads its record unless that lists them as deleted: they are lost,
-     * or moved if the same switch publishes them again.
+     * Returns the files that a switch record removes or replaces, with their default classification: a file was moved
+     * if the same record publishes it at another path, and otherwise belongs in the trash. Every build applies this
+     * default unless the record's {@code deleted} list overrides it.
      */
     List<Removed> leaving(JournalRecord record) {
         List<FileEntry> old = new ArrayList<>();
@@ -387,14 +415,14 @@ final class Journal implements AutoCloseable {
     /** Adds the path's current file to its former files, and returns that list. */
     private List<PublishedFile> formerOf(FilePath path) {
         List<PublishedFile> files = former.computeIfAbsent(path, key -> new ArrayList<>());
-        PublishedFile now = byPath.get(path);
-        if (now != null) {
-            files.add(now);
+        PublishedFile currentFile = byPath.get(path);
+        if (currentFile != null) {
+            files.add(currentFile);
         }
         return files;
     }
 
-    /** Syncs the directories of all paths in the records after the beginning. */
+    /** Fsyncs the parent directories of all paths that have changed since the checkpoint. */
     void syncDirectories() throws StorageException {
         for (String directory : changedDirectories) {
             Disk.Seen seen = disk.stat(directory);
@@ -422,13 +450,13 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Writes the records after the beginning again. If their fsync failed in the last process, they may exist only in the page
-     * cache. Overwrites an incomplete last record with zeros.
+     * Writes the records after the checkpoint again. If their fsync failed in the last process, they may exist only in
+     * the page cache. Overwrites an incomplete last record with zeros.
      */
     private void rewriteRecords() throws StorageException {
         ByteBuffer chunk = ByteBuffer.allocate(2 * GROW_BYTES);
         try (Disk.Reader in = Objects.requireNonNull(disk.read(nameOf(number)))) {
-            for (long at = beginning; at < allocated; at += chunk.limit()) {
+            for (long at = checkpointEnd; at < allocated; at += chunk.limit()) {
                 chunk.clear().limit((int) Math.min(chunk.capacity(), allocated - at));
                 RecordCodec.fill(in, chunk, at);
                 int used = (int) Math.max(0, Math.min(chunk.limit(), end - at));
@@ -451,7 +479,7 @@ final class Journal implements AutoCloseable {
         return file != null && file.has(entry) && !isChanging(entry.path());
     }
 
-    /** Returns true if the path has this content, perhaps damaged. */
+    /** Returns true if the journal lists this content at the entry's path, even if the file may be corrupt. */
     boolean lists(FileEntry entry) {
         PublishedFile file = byPath.get(entry.path());
         return file != null && file.entry().hasContentOf(entry);
@@ -504,12 +532,14 @@ final class Journal implements AutoCloseable {
         return found;
     }
 
-    /** Returns the files above 1 MiB that have this content and are not doubtful. */
+    /** Returns the published files above 1 MiB that have this content and are not suspected of corruption. */
     Stream<PublishedFile> withContent(Sha256 sha256) {
         return find(index.trusted(sha256), sha256).filter(file -> !file.isDoubted());
     }
 
-    /** Returns the files above 1 MiB that have this content and this inode, or are doubtful. */
+    /**
+     * Returns the published files above 1 MiB with this content that either have this inode or may have been replaced.
+     */
     List<PublishedFile> withInode(Sha256 sha256, long inode) {
         return find(index.withInode(sha256, inode), sha256).toList();
     }
@@ -524,20 +554,26 @@ final class Journal implements AutoCloseable {
                 .filter(file -> file != null && file.entry().sha256().equals(sha256));
     }
 
-    /** A live view, in path order. */
+    /** Returns a live view of the published files, in path order. */
     Map<FilePath, PublishedFile> published() {
         return Collections.unmodifiableMap(published);
     }
 
-    /** Returns the files that have lost their path according to the records, and forgets them. From now on {@code owner} knows them. */
+    /**
+     * Hands over the deleted and replaced files that were read from the journal. Later compactions get these files from
+     * {@code owner}.
+     */
     Collection<Removed> takeRemoved(Supplier<Stream<Removed>> owner) {
         Collection<Removed> all = removed.values();
         removed = Map.of();
-        current = owner;
+        removedSupplier = owner;
         return all;
     }
 
-    /** A compaction by a build up to 0.3.0 has left the time of {@link Note#DISTRUST} only in its text. Returns 0 if it is not there. */
+    /**
+     * Parses the time from the text of the {@link Note#DISTRUST} note, or returns 0. Builds up to 0.3.0 dropped the
+     * record's own timestamp during compaction.
+     */
     private static long timeInOldNote(JournalRecord record) {
         Matcher time = Pattern.compile("\\(noticed at ([-+0-9T:.]+Z)\\)")
                 .matcher(record.notes().getOrDefault(Note.DISTRUST, ""));
@@ -555,7 +591,9 @@ final class Journal implements AutoCloseable {
         return notes.getOrDefault(note, "");
     }
 
-    /** Returns true if these files belong to the manifest's history. Otherwise no file is removed or collected. */
+    /**
+     * Returns true if the published files belong to the manifest's history. Otherwise no file is removed or collected.
+     */
     boolean trusts(ManifestView manifest) {
         return note(Note.DISTRUST).isEmpty() && note(Note.HISTORY).equals(String.valueOf(manifest.history()));
     }
@@ -565,7 +603,10 @@ final class Journal implements AutoCloseable {
         return appliedIndex;
     }
 
-    /** Marks a file as doubtful, because another program has changed or removed it. Only in memory; the next process detects the change again. */
+    /**
+     * Marks a file as possibly corrupt, because another program has changed or removed it. Only in memory; the next
+     * process detects the change again.
+     */
     void doubt(PublishedFile file) {
         synchronized (index) {
             if (file.equals(byPath.get(file.path()))) {
@@ -574,7 +615,10 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** Like {@link #doubt}, for a file whose path now has {@code other}. If that is another inode, views are intact, so no watcher is told. */
+    /**
+     * Like {@link #doubt}, for a path where another program has written the file {@code other}. Watchers are not
+     * notified if that file has a different inode, because the hard links in views still point to the intact one.
+     */
     void overwritten(PublishedFile file, FileStamp other) {
         synchronized (index) {
             if (other.inode() == file.stamp().inode()) {
@@ -586,7 +630,7 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** Gives the path a file, or none. */
+    /** Sets the path's published file in memory, or removes it for null, and notifies the watchers. */
     private void set(FilePath path, @Nullable PublishedFile file) {
         synchronized (index) {
             index.replace(byPath.set(path, file), file);
@@ -623,7 +667,7 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** Returns the former files of the paths in the records after the beginning, and forgets them. */
+    /** Returns and clears the file versions of each path that has changed since the checkpoint. */
     Map<FilePath, List<PublishedFile>> takeFormer() {
         Map<FilePath, List<PublishedFile>> all = former;
         former = new HashMap<>();
@@ -635,22 +679,25 @@ final class Journal implements AutoCloseable {
     /** Makes the record durable. The state in memory changes only with {@link #apply}. */
     void write(JournalRecord record) throws StorageException {
         renewIfDue();
-        List<Removed> late = unwritten.isEmpty() ? List.of() : List.copyOf(unwritten.values());
-        ByteBuffer frame = RecordCodec.frame(record.with(late).toBytes());
+        List<Removed> queuedRemovals = unwritten.isEmpty() ? List.of() : List.copyOf(unwritten.values());
+        ByteBuffer frame = RecordCodec.frame(record.with(queuedRemovals).toBytes());
         int length = frame.remaining();
         preallocate(length, record.given().isEmpty() ? 0 : RESERVE_BYTES);
         put(frame, end);
-        damaged = true;
+        needsRewrite = true;
         disk.syncBytes(nameOf(number));
-        damaged = false;
+        needsRewrite = false;
         end += length;
-        late.forEach(file -> unwritten.remove(file.name(), file));
+        queuedRemovals.forEach(file -> unwritten.remove(file.name(), file));
         changed(record);
     }
 
-    /** Takes back the last record, which must not have been applied. After a failure, the next record tries again. */
+    /**
+     * Undoes the last record, which must not have been applied, by rewriting the journal without it. If that fails, the
+     * next append retries the rewrite.
+     */
     void revoke() {
-        damaged = true;
+        needsRewrite = true;
         try {
             renew();
         } catch (StorageException e) {
@@ -658,7 +705,10 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** Begins a new journal, so that no record names a file that was destroyed. After a failure, the next record tries again. */
+    /**
+     * Compacts the journal, so that it no longer mentions the files that were emptied from the trash. If that fails,
+     * the next append retries the compaction.
+     */
     void forgetRemoved(long atMillis, long applied) throws StorageException {
         try {
             note(Map.of(), atMillis, applied);
@@ -673,7 +723,7 @@ final class Journal implements AutoCloseable {
     }
 
     private void renewIfDue() throws StorageException {
-        if (damaged) {
+        if (needsRewrite) {
             renew();
         } else if (end > renewAt || takenPaths > Math.max(RENEW_PATHS, published.size())) {
             try {
@@ -686,7 +736,7 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** Writes notes and applies them. */
+    /** Appends a record that contains only these notes, and applies it in memory. */
     void note(Map<Note, String> texts, long atMillis, long applied) throws StorageException {
         JournalRecord record =
                 new JournalRecord(Part.CHANGE, atMillis, applied, List.of(), List.of(), List.of(), texts);
@@ -694,12 +744,15 @@ final class Journal implements AutoCloseable {
         apply(record);
     }
 
-    /** Adds a file to the next record, whatever that record is for. So no record has a log index whose losses a restart would miss. Never blocks. */
+    /**
+     * Queues a deleted or replaced file to be written with the next record of any kind. This ensures that the journal's
+     * applied index never passes an unrecorded deletion. Never blocks.
+     */
     void writeLater(Removed file) {
         unwritten.put(file.name(), file);
     }
 
-    /** Called when the file has left {@code kept/}. */
+    /** Cancels {@link #writeLater} for a file that has left {@code kept/}. */
     void neverWrite(@Nullable Removed file) {
         if (file != null) {
             unwritten.remove(file.name(), file);
@@ -783,17 +836,17 @@ final class Journal implements AutoCloseable {
      */
     void renew() throws StorageException {
         syncDirectories();
-        long following = number;
+        long nextNumber = number;
         String name;
         do {
-            name = nameOf(++following);
+            name = nameOf(++nextNumber);
             disk.delete(name);
-        } while (!disk.isFree(name)); // somebody has made a directory with this name
-        long beginning = 0;
+        } while (!disk.isFree(name)); // skip a name that a directory occupies
+        long checkpointEnd = 0;
         Disk.Writer next = disk.write(name);
         try {
-            beginning = restate(next);
-            next.write(ByteBuffer.allocate(GROW_BYTES), beginning);
+            checkpointEnd = writeCheckpoint(next);
+            next.write(ByteBuffer.allocate(GROW_BYTES), checkpointEnd);
             disk.sync(name);
             disk.sync(Names.OWN);
         } catch (StorageException e) {
@@ -803,53 +856,53 @@ final class Journal implements AutoCloseable {
         }
         close();
         out = next;
-        number = following;
-        end = beginning;
-        allocated = beginning + GROW_BYTES;
-        renewAt = renewAt(beginning);
+        number = nextNumber;
+        end = checkpointEnd;
+        allocated = checkpointEnd + GROW_BYTES;
+        renewAt = renewAt(checkpointEnd);
         takenPaths = 0;
-        damaged = false;
+        needsRewrite = false;
         changedDirectories.clear();
         deleteOthers();
     }
 
-    private static long renewAt(long beginning) {
-        return beginning + Math.max(RENEW_BYTES, beginning);
+    private static long renewAt(long checkpointEnd) {
+        return checkpointEnd + Math.max(RENEW_BYTES, checkpointEnd);
     }
 
-    /** Writes the current state. Returns the position after the last record. */
-    private long restate(Disk.Writer next) throws StorageException {
+    /** Writes the header and a checkpoint of the current state. Returns the position after the last record. */
+    private long writeCheckpoint(Disk.Writer next) throws StorageException {
         ByteBuffer header = ByteBuffer.allocate(HEADER_BYTES);
         header.putLong(MAGIC).putInt(VERSION);
         header.putLong(group.value().getMostSignificantBits())
                 .putLong(group.value().getLeastSignificantBits())
-                .putInt(RecordCodec.crc(header.slice(0, CRC_AT)));
+                .putInt(RecordCodec.crc(header.slice(0, CRC_OFFSET)));
         next.write(header.flip(), 0);
-        List<PublishedFile> files = new ArrayList<>(FILES_AT_A_TIME);
+        List<PublishedFile> files = new ArrayList<>(FILES_PER_RECORD);
         for (PublishedFile file : published.values()) {
             files.add(file);
-            if (files.size() == FILES_AT_A_TIME) {
-                restate(next, Part.BEGINNING, files, List.of());
+            if (files.size() == FILES_PER_RECORD) {
+                writeCheckpoint(next, Part.CHECKPOINT, files, List.of());
                 files.clear();
             }
         }
-        List<DeletedFile> gone = new ArrayList<>(FILES_AT_A_TIME);
-        for (Removed file : current.get().toList()) {
-            gone.add(file.toJournal());
-            if (gone.size() == FILES_AT_A_TIME) {
-                restate(next, Part.BEGINNING, List.of(), gone);
-                gone.clear();
+        List<DeletedFile> deletedFiles = new ArrayList<>(FILES_PER_RECORD);
+        for (Removed file : removedSupplier.get().toList()) {
+            deletedFiles.add(file.toJournal());
+            if (deletedFiles.size() == FILES_PER_RECORD) {
+                writeCheckpoint(next, Part.CHECKPOINT, List.of(), deletedFiles);
+                deletedFiles.clear();
             }
         }
-        restate(next, Part.END_OF_BEGINNING, files, gone);
+        writeCheckpoint(next, Part.END_OF_CHECKPOINT, files, deletedFiles);
         return next.length();
     }
 
-    private void restate(Disk.Writer next, Part part, List<PublishedFile> files, List<DeletedFile> gone)
+    private void writeCheckpoint(Disk.Writer next, Part part, List<PublishedFile> files, List<DeletedFile> deletedFiles)
             throws StorageException {
-        Map<Note, String> texts = part == Part.END_OF_BEGINNING ? notes : Map.of();
+        Map<Note, String> texts = part == Part.END_OF_CHECKPOINT ? notes : Map.of();
         ByteBuffer frame = RecordCodec.frame(
-                new JournalRecord(part, distrustMillis, appliedIndex, files, List.of(), gone, texts).toBytes());
+                new JournalRecord(part, distrustMillis, appliedIndex, files, List.of(), deletedFiles, texts).toBytes());
         next.write(frame, next.length());
     }
 

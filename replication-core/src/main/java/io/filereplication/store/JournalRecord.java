@@ -17,7 +17,7 @@ import java.util.Map;
  * One record of the {@link Journal}. Its format:
  *
  * <pre>
- *   part                1 byte: 1 in the beginning of a journal, 2 for the last record of the beginning,
+ *   part                1 byte: 1 in a journal's checkpoint, 2 for the last record of the checkpoint,
  *                       0 for later changes
  *   time                8 bytes, milliseconds since 1970
  *   log index           8 bytes, the manifest's applied index
@@ -31,11 +31,11 @@ import java.util.Map;
  * enabled. An older build rejects the journal and changes nothing.
  *
  * @param part the part of the journal that contains the record
- * @param atMillis time of writing. In the beginning of a journal: the time of the last {@link Note#DISTRUST}, or 0
+ * @param atMillis time of writing. In a journal's checkpoint: the time of the last {@link Note#DISTRUST}, or 0
  * @param appliedIndex the manifest's applied index on this node
  * @param given files that got their path, or a new stamp or new attributes
  * @param taken paths that lost their file
- * @param deleted kept files that have lost their registration, as {@link Removed#toJournal} gives them. A switch lists only the old files that
+ * @param deleted kept files whose entries were deleted or replaced, encoded by {@link Removed#toJournal}. A switch lists only the old files that
  *     differ from the default of {@link Journal#leaving}
  * @param notes texts that replace earlier ones
  */
@@ -50,8 +50,8 @@ record JournalRecord(
     /** The parts of a journal. The order is part of the format. */
     enum Part {
         CHANGE,
-        BEGINNING,
-        END_OF_BEGINNING
+        CHECKPOINT,
+        END_OF_CHECKPOINT
     }
 
     /** Other facts that the journal stores. The order is part of the format. */
@@ -63,7 +63,7 @@ record JournalRecord(
          * files of the other history.
          */
         DISTRUST,
-        /** The position and the start time of the scrub. */
+        /** The position and the start time of the scrub, which periodically hashes all published files. */
         SCRUB
     }
 

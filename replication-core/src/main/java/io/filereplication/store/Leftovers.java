@@ -13,14 +13,15 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Deleted entries whose files an earlier process may have published although the journal does not list them, because the journal was lost or
- * restored. A removal hashes the file at such a path, and removes it if it has the entry's content.
+ * Deleted entries whose files an earlier process may have published although the journal does not list them, because
+ * the journal was lost or restored. A removal hashes the file at such a path, and removes it if it has the entry's
+ * content.
  *
- * <p>A program may place the same bytes again in order to register them. So a delete counts only if the journal had not reached it at the
- * start, and a file only if it is older than this process. The status does not report other unregistered files, because placing files is
- * normal use.
+ * <p>A program may place the same bytes again in order to register them. To protect such a file, a delete is tracked
+ * only if it is newer than the journal was at startup, and a file is removed only if it is older than this process. The
+ * status does not report other unregistered files, because placing files is normal use.
  *
- * <p>Thread-safe; no I/O. Bounded: the files of further deletes stay, like those of other programs.
+ * <p>Thread-safe; no I/O. The number of entries is bounded; files beyond the limit stay on the disk.
  */
 final class Leftovers {
     private static final int MAX_ENTRIES = 65_536;
@@ -38,7 +39,10 @@ final class Leftovers {
         this.started = started;
     }
 
-    /** Notes a deleted entry that the journal does not list. The delete follows the log entry {@code appliedIndex}. */
+    /**
+     * Remembers a deleted entry that the journal does not list. {@code appliedIndex} is the last log index that was
+     * applied before the delete.
+     */
     void add(FileEntry deleted, long appliedIndex) {
         if (appliedIndex >= journaledIndex && size.get() < MAX_ENTRIES) {
             size.incrementAndGet();
@@ -64,7 +68,10 @@ final class Leftovers {
         return versions;
     }
 
-    /** Returns true if only a hash can tell {@code seen} from the file of {@code deleted}. */
+    /**
+     * Returns true if {@code seen} may be the deleted entry's file: it has the same size, and was last modified before
+     * this process started.
+     */
     boolean mayBe(FileEntry deleted, Seen seen) {
         return seen.isFile()
                 && seen.stamp().sizeBytes() == deleted.sizeBytes()

@@ -18,17 +18,22 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Decides which files a user has lost, and so belong into the {@link Trash}. <b>Only the log says what is lost:</b> each deleted or replaced
- * entry is lost, unless the same change has {@linkplain MoveDetector moved} it. It does not matter whether this node has published the file, or in
- * which switches.
+ * Decides which files a user has lost, and so belong in the {@link Trash}. <b>Only the log says what is lost:</b> each
+ * deleted or replaced entry is lost, unless the same change has {@linkplain MoveDetector moved} it. It does not matter
+ * whether this node has published the file, or in which switches.
  *
- * <p>The decision is a claim in the file's {@link Kept} record, and the {@link Journal} makes it durable. A snapshot announces no changes, so the
- * comparison that follows it supplies the published entries that are gone, and {@link #review} the unpublished ones.
+ * <p>The decision is a claim in the file's {@link Kept} record, and the {@link Journal} makes it durable. Installing a
+ * snapshot reports no individual deletes. The scan that follows finds the deleted files that were published, and
+ * {@link #review} finds those that were not.
  *
- * <p>Thread-safe. After {@link #load}, no method blocks or does I/O, because the thread that applies the log calls some.
+ * <p>Thread-safe. After {@link #load}, no method blocks or does I/O, because the thread that applies the log calls
+ * some.
  */
 final class Losses {
-    /** With more records, only exceptions to the default are noted for published files, so that a mass delete needs no heap before its switches. */
+    /**
+     * Above this number of kept records, deleting a published file creates a record only if the file must bypass the
+     * trash. This bounds the heap that a mass delete needs.
+     */
     private static final int MAX_RECORDS = 65_536;
 
     private final Journal journal;
@@ -36,9 +41,15 @@ final class Losses {
     private final Trash trash;
     private final StoreHost host;
     private final ManifestView manifest;
-    /** The journal has the losses of unpublished files up to this log index. */
+    /**
+     * The journal's applied index at startup. Deletions of unpublished files up to this index are already in the
+     * journal.
+     */
     private final long journaledIndex;
-    /** The published paths that have lost a later version already. Their files get the time of the log, so that the trash has the versions in order. */
+    /**
+     * Paths where a newer, unpublished version was deleted or replaced while an older one is still published. The older
+     * file keeps the deletion time from when its log entry was applied, so that the trash lists the versions in order.
+     */
     private final Set<FilePath> overtaken = ConcurrentHashMap.newKeySet();
 
     private volatile boolean isReplaying = true;
@@ -53,9 +64,11 @@ final class Losses {
     }
 
     /**
-     * Takes over the decisions of earlier processes. Call this when the kept files and the trash are loaded.
+     * Loads the deletions that earlier processes recorded in the journal. Call this after loading the kept files and
+     * the trash.
      *
-     * <p>The journal does not record collections. If a lost entry has reached the trash, the kept file with its name belongs to a later put.
+     * <p>Entries that are already in the trash are skipped: the journal still lists them, but a kept file with the same
+     * name belongs to a later put.
      */
     void load() {
         List<Removed> decided =
@@ -86,8 +99,8 @@ final class Losses {
 
     /** See {@link LocalFiles#deregistered}. Returns the unpublished files among {@code old}, for which no switch will follow. */
     List<Kept> changed(List<FileEntry> old, List<FileEntry> puts) {
-        // A kept file may be newer than a replayed entry: a failed put can bring the bytes of a version that was
-        // destroyed.
+        // Do not record a deletion again while the log is replayed. A kept file with that name may come from a later,
+        // failed put, and must not bring an emptied version back into the trash.
         boolean isJournaled = isReplaying && manifest.appliedIndex() < journaledIndex && journal.trusts(manifest);
         Predicate<FileEntry> isMoved = MoveDetector.among(old, puts);
         List<Kept> unpublished = new ArrayList<>();
@@ -96,13 +109,13 @@ final class Losses {
             Removed removed = removed(entry, !isMoved.test(entry), atMillis);
             boolean isAwaited = !journal.lists(entry) && isAwaited(entry);
             boolean isPublished = isAtPath(entry);
-            boolean isNoted = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.isLost()));
+            boolean needsRecord = isAwaited || (isPublished && (kept.size() < MAX_RECORDS || !removed.isLost()));
             if (isJournaled && !isPublished) {
                 kept.update(removed.name(), Kept::removalReplayed);
                 continue;
             }
-            Kept file =
-                    kept.update(removed.name(), known -> isNoted || !known.isVacant() ? known.removed(removed) : known);
+            Kept file = kept.update(
+                    removed.name(), known -> needsRecord || !known.isVacant() ? known.removed(removed) : known);
             if (file.hasFile() && !journal.has(entry)) {
                 journal.writeLater(removed);
                 unpublished.add(file);
@@ -117,7 +130,10 @@ final class Losses {
         return unpublished;
     }
 
-    /** Notes the entry of a kept file, so that it is not taken for the garbage of a failed put if a snapshot skips its end. */
+    /**
+     * Records that a kept file is registered. If an installed snapshot later hides the entry's deletion, the file then
+     * goes to the trash, instead of being deleted as the remains of a failed put.
+     */
     void registered(FileEntry entry) {
         Kept known = kept.get(Names.of(entry));
         if (known != null && !entry.equals(known.registration()) && !journal.lists(entry)) {
@@ -133,7 +149,10 @@ final class Losses {
         }
     }
 
-    /** Called before a switch records that these published files lose their paths. A file without a decision is lost. */
+    /**
+     * Marks published files as removed, before their switch writes its journal record. Each file is destined for the
+     * trash unless it was classified otherwise before, for example as moved.
+     */
     void leaving(List<Removed> byDefault) {
         for (Removed implied : byDefault) {
             FileEntry entry = implied.entry();
@@ -161,76 +180,95 @@ final class Losses {
                 .forEach(this::review);
     }
 
-    /** Compares a record with the manifest, which may have changed without an announcement. Returns the current record. */
+    /**
+     * Reconciles a kept file's record with the manifest, which an installed snapshot may have changed without
+     * notification. Returns the updated record.
+     */
     Kept review(Kept file) {
-        FileEntry same = file.entryIn(manifest);
+        FileEntry registeredEntry = file.entryIn(manifest);
         FileEntry entry = file.registration();
         Removed removed = file.removal();
-        if (entry != null && same == null) {
+        if (entry != null && registeredEntry == null) {
             Removed skipped = removed(entry, true);
-            Kept now = kept.update(
+            Kept current = kept.update(
                     file.name(), known -> entry.equals(known.registration()) ? known.removed(skipped) : known);
-            if (skipped.equals(now.removal())) {
+            if (skipped.equals(current.removal())) {
                 journal.writeLater(skipped);
             }
-            return now;
+            return current;
         }
-        boolean isBack = same != null && journal.has(same);
-        if (removed != null && (isBack || !hasOrGetsFile(file, removed.entry()))) {
+        boolean isPublishedAgain = registeredEntry != null && journal.has(registeredEntry);
+        if (removed != null && (isPublishedAgain || !hasOrGetsFile(file, removed.entry()))) {
             return kept.update(file.name(), known -> known.equals(file) ? file.removalOutdated() : known);
         }
-        if (same != null && entry == null) {
-            registered(same);
+        if (registeredEntry != null && entry == null) {
+            registered(registeredEntry);
         }
         return file;
     }
 
-    /** Returns true if the switch that takes the file's path is still to come, or is running. */
+    /** Returns true if the entry's file is still published, or if the running switch is changing its path. */
     private boolean isAtPath(FileEntry entry) {
         return journal.isChanging(entry.path()) || journal.lists(entry);
     }
 
-    /** A slow member fetches and publishes a version after its loss, if an unfinished change needs it. */
+    /**
+     * Returns true if an unfinished change or view still needs this version. A lagging node then fetches it even though
+     * the log has deleted it.
+     */
     private boolean isAwaited(FileEntry entry) {
         return host.wanted().awaited(entry.path()).stream()
                 .anyMatch(awaited -> awaited.contentLsn().equals(entry.contentLsn()));
     }
 
-    /** The checks follow the order in which a file moves. */
+    /**
+     * Returns true if the file is in {@code kept/} or will arrive there. The places are checked in the order in which a
+     * file moves through them, so that a concurrent move is not missed.
+     */
     private boolean hasOrGetsFile(Kept file, FileEntry entry) {
         return file.hasFile() || isAwaited(entry) || isAtPath(entry) || kept.get(file.name()) != null;
     }
 
-    // The trash as users see it: a lost file belongs to it while it waits in kept/.
+    // The trash as users see it, which includes the deleted files that still wait in kept/.
 
-    /** The kept files that have lost their path, or never had it, with or without a user's loss. */
+    /**
+     * Returns the removals of all kept files that are not published, whether or not the files are destined for the
+     * trash.
+     */
     Stream<Removed> all() {
         return kept.all().map(Kept::removal).filter(file -> file != null && !journal.lists(file.entry()));
     }
 
-    /** Keeps the lost files of these paths out of the trash, also those that are still published or awaited. Returns the former decisions. */
-    List<Removed> discard(Predicate<FilePath> isMeant) {
-        List<Removed> meant = kept.records()
+    /**
+     * Marks the deleted and replaced files of the selected paths for permanent deletion instead of the trash, even
+     * those that are still published or being fetched. Returns their removals as they were before.
+     */
+    List<Removed> discard(Predicate<FilePath> isSelected) {
+        List<Removed> selected = kept.records()
                 .map(Kept::removal)
-                .filter(file -> file != null && isMeant.test(file.entry().path()))
+                .filter(file -> file != null && isSelected.test(file.entry().path()))
                 .toList();
-        for (Removed file : meant) {
-            kept.update(file.name(), now -> now.discarded(file));
+        for (Removed file : selected) {
+            kept.update(file.name(), current -> current.discarded(file));
             journal.writeLater(file.discarded());
         }
-        return meant;
+        return selected;
     }
 
-    /** Returns true until the bytes of a discarded file are gone for good. Before that, a restart could take them for lost again. */
+    /**
+     * Returns true while a discarded file is still on the disk or may still arrive. During that time, a restart could
+     * put it back into the trash.
+     */
     boolean remains(Removed file) {
-        Kept now = kept.recordOf(file.name());
-        return now != null && file.isSameAs(now.removal()) && hasOrGetsFile(now, file.entry());
+        Kept current = kept.recordOf(file.name());
+        return current != null && file.isSameAs(current.removal()) && hasOrGetsFile(current, file.entry());
     }
 
     private Stream<DeletedFile> waiting() {
-        // The files of another history stay until an operator has decided.
-        boolean isOff = trash.maxBytes() == 0 && journal.trusts(manifest);
-        return isOff ? Stream.of() : all().filter(Removed::isLost).map(Removed::file);
+        // If the journal does not match the manifest, deleted files stay until an operator intervenes, so list them
+        // even if the trash is disabled.
+        boolean isTrashDisabled = trash.maxBytes() == 0 && journal.trusts(manifest);
+        return isTrashDisabled ? Stream.of() : all().filter(Removed::isLost).map(Removed::file);
     }
 
     /** See {@link LocalFiles#deleted}. The stream reads the disk. */

@@ -24,8 +24,9 @@ public final class MoveDetector {
     }
 
     /**
-     * Returns a test for the files {@code old}, which is true if the file is one of {@code arrived}. If more equal files have left than
-     * have arrived, nobody can tell which were moved, and the test is false for all.
+     * Returns a predicate that tells if an entry of {@code old} was moved, which means that it reappears in
+     * {@code arrived}. If more identical files were removed than added, the moves are ambiguous, and none of those
+     * files counts as moved.
      */
     public static Predicate<FileEntry> among(Collection<FileEntry> old, Collection<FileEntry> arrived) {
         if (old.isEmpty() || arrived.isEmpty()) {

@@ -30,12 +30,15 @@ public interface PendingFile extends AutoCloseable {
     default void sync() throws StorageException {}
 
     /**
-     * Throws if another program has written into the bytes, which is possible once they have a path. Call this before each proposal. Stats
-     * the file only if it has another name.
+     * Throws if another program has modified the file, which is possible if it is also linked at a published path. Call
+     * this before each proposal. Stats the file only if it has another hard link.
      */
     default void requireIntact() throws StorageException {}
 
-    /** Tells the store the entry of these bytes, which it misses if this node learns the outcome from a snapshot. Call this before {@link #close}. */
+    /**
+     * Tells the store under which entry this file was registered. The store would otherwise miss the registration if it
+     * arrives in a snapshot. Call this before {@link #close}.
+     */
     default void registered(FileEntry entry) {}
 
     /**

@@ -8,11 +8,11 @@ import org.jspecify.annotations.Nullable;
 
 /** A file that this node has published: its entry, and its stamp at that time. Thread-safe. */
 public final class PublishedFile {
-    /** May be replaced by an equal object of the manifest, to save memory with a million files. */
+    /** Not final, because {@link #share} replaces it with the manifest's equal instance to save heap. */
     private FileEntry entry;
 
     private final long modifiedNanos;
-    /** The inode number. Inverted, and so negative, if the content is doubtful. */
+    /** The inode number, or its bitwise complement (a negative value) if the file may be corrupt. */
     private final long inode;
 
     PublishedFile(FileEntry entry, FileStamp stamp, boolean doubted) {
@@ -55,12 +55,15 @@ public final class PublishedFile {
                 && seen.stamp().modifiedNanos() == modifiedNanos;
     }
 
-    /** Returns true if the file has the content of {@code other} and is not doubtful. */
+    /** Returns true if the file has the content of {@code other} and is not suspected of corruption. */
     boolean has(FileEntry other) {
         return !isDoubted() && entry.hasContentOf(other);
     }
 
-    /** Returns true if {@code other} is a later entry of this content. After a restart, each change of its attributes counts as later. */
+    /**
+     * Returns true if {@code other} is a later entry of this content. The journal does not store the version of an
+     * attribute change, so after a restart any entry whose attributes were changed counts as later.
+     */
     public boolean isOlderThan(FileEntry other) {
         return other.lsn().isAfter(entry.lsn()) && entry.hasContentOf(other);
     }
@@ -69,7 +72,7 @@ public final class PublishedFile {
         return isOlderThan(other) && !entry.attributes().equals(other.attributes());
     }
 
-    /** Replaces the entry by the manifest's equal object. */
+    /** Replaces the entry with the manifest's instance if the two are equal, so that only one stays on the heap. */
     @SuppressWarnings("ReferenceEquality") // keeps one object instead of two equal ones
     void share(FileEntry registered) {
         if (entry != registered && entry.equals(registered)) {

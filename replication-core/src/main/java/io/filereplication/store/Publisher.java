@@ -38,7 +38,10 @@ import org.slf4j.LoggerFactory;
 /** Gives kept files their paths, and removes the files of other paths. Thread-safe. One {@link Switch} runs at a time. */
 final class Publisher {
     private static final Logger LOG = LoggerFactory.getLogger(Publisher.class);
-    /** A program that has renamed a new version over a published file gets this long to begin its registration. */
+    /**
+     * When a program renames a new file over a published one, the repair waits this long, so that the program can
+     * register the new file.
+     */
     private static final Duration REGISTRATION_GRACE = Duration.ofSeconds(10);
 
     private final StoreParts parts;
@@ -92,7 +95,8 @@ final class Publisher {
             }
             List<Publishing> missing = new ArrayList<>(files.size());
             for (Publishing file : files) {
-                // A path that changes alone does not go back to a replaced version if it has the registered one.
+                // If the change affects only this path, and the currently registered version is already published, do
+                // not overwrite it with an older version.
                 FileEntry registered = files.size() + removed.size() == 1 ? manifest.get(file.entry.path()) : null;
                 if (file.outcome == null && (isHere(file.entry) || (registered != null && isHere(registered)))) {
                     file.outcome = Outcome.of(Result.ALREADY_HERE);
@@ -109,7 +113,7 @@ final class Publisher {
         });
     }
 
-    /** A change of names that runs while the lock is held. */
+    /** The part of a switch that runs while the store's lock is held. */
     private interface Step {
         /** Returns the files that lost their path and were not replaced, or null if nothing has changed. */
         @Nullable
@@ -184,44 +188,45 @@ final class Publisher {
     /**
      * Publishes {@code files} and removes the files of the paths {@code taken}.
      *
-     * @param together if true, nothing is done when one of the files cannot get its path
+     * @param isAtomic if true, nothing is done when one of the files cannot get its path
      * @return the files that lost their path and were not replaced; null if nothing was done
      */
-    private @Nullable List<PublishedFile> run(List<Publishing> files, List<FilePath> taken, boolean together)
+    private @Nullable List<PublishedFile> run(List<Publishing> files, List<FilePath> taken, boolean isAtomic)
             throws StorageException {
-        // After the checks of the manifest, so that the old files have their last attributes, and before newest().
+        // Write pending attribute changes now, after the manifest was checked and before newest() reads it again, so
+        // that replaced files reach the trash with their latest attributes.
         attributes.record();
-        rejectShared(files, taken, together);
-        Switch names = new Switch(disk, journal, kept, log);
-        taken.forEach(names::take);
+        rejectShared(files, taken, isAtomic);
+        Switch fileSwitch = new Switch(disk, journal, kept, log);
+        taken.forEach(fileSwitch::take);
         Map<Publishing, Switch.Given> given = new LinkedHashMap<>();
         for (Publishing file : files) {
             if (file.outcome != null) {
                 continue;
             }
             try {
-                if (file.lacksSpare()) { // a put has claimed the file since it was prepared
+                if (file.lacksSpare()) { // a put has started to use the file since prepare()
                     file.outcome = Outcome.of(Result.POSTPONED);
                     continue;
                 }
-                Switch.Given next =
-                        new Switch.Given(new PublishedFile(newest(file.entry), file.shownStamp(), false), file.spare);
-                names.give(next, true, path -> !taken.isEmpty() && manifest.get(path) == null);
+                Switch.Given next = new Switch.Given(
+                        new PublishedFile(newest(file.entry), file.stampAfterSwitch(), false), file.spare);
+                fileSwitch.give(next, true, path -> !taken.isEmpty() && manifest.get(path) == null);
                 given.put(file, next);
             } catch (StorageException e) {
                 file.outcome = Outcome.failed(e);
             }
         }
-        if (together && files.stream().anyMatch(file -> file.outcome != null)) {
+        if (isAtomic && files.stream().anyMatch(file -> file.outcome != null)) {
             return null;
         }
-        for (FilePath path : together ? taken : List.<FilePath>of()) {
-            requireRemovable(path, names);
+        for (FilePath path : isAtomic ? taken : List.<FilePath>of()) {
+            requireRemovable(path, fileSwitch);
         }
         if (given.isEmpty() && taken.isEmpty()) {
             return List.of();
         }
-        List<PublishedFile> removed = run(names, taken, together);
+        List<PublishedFile> removed = run(fileSwitch, taken, isAtomic);
         given.forEach((file, done) -> {
             StorageException failure = done.failure();
             file.outcome = failure == null ? Outcome.of(Result.PUBLISHED) : Outcome.failed(failure);
@@ -229,7 +234,10 @@ final class Publisher {
         return removed;
     }
 
-    /** The attributes may have changed while the file was fetched. */
+    /**
+     * Returns the manifest's current entry for the same content, because the attributes may have changed while the file
+     * was fetched.
+     */
     private FileEntry newest(FileEntry entry) {
         FileEntry registered = manifest.get(entry.path());
         return registered != null
@@ -239,15 +247,18 @@ final class Publisher {
                 : entry;
     }
 
-    /** Postpones each file whose inode another path would have after this switch. Its pull then makes a copy; see {@link Reuse}. */
-    private void rejectShared(List<Publishing> files, List<FilePath> taken, boolean together) throws StorageException {
+    /**
+     * Postpones each file that would share its inode with another published path after this switch. The puller then
+     * copies the file; see {@link Reuse}.
+     */
+    private void rejectShared(List<Publishing> files, List<FilePath> taken, boolean isAtomic) throws StorageException {
         List<Publishing> large = files.stream()
                 .filter(file -> ContentIndex.covers(file.entry.sizeBytes()))
                 .toList();
-        Set<FilePath> losing = new HashSet<>();
-        if (together && !large.isEmpty()) {
-            losing.addAll(taken);
-            files.forEach(file -> losing.add(file.entry.path()));
+        Set<FilePath> vacatedPaths = new HashSet<>();
+        if (isAtomic && !large.isEmpty()) {
+            vacatedPaths.addAll(taken);
+            files.forEach(file -> vacatedPaths.add(file.entry.path()));
         }
         Set<Long> inodes = new HashSet<>();
         for (Publishing file : large) {
@@ -261,7 +272,7 @@ final class Publisher {
             boolean isShared = !inodes.add(inode)
                     || reuse.mayHaveUnknownPath(bytes)
                     || reuse.isPublishedElsewhere(
-                            path, file.entry.sha256(), inode, other -> !losing.contains(other.path()));
+                            path, file.entry.sha256(), inode, other -> !vacatedPaths.contains(other.path()));
             // An operator may register files in place that are hard links to each other.
             if (isShared && !reuse.isAt(path, inode)) {
                 kept.update(file.name, Kept::foundShared);
@@ -270,9 +281,9 @@ final class Publisher {
         }
     }
 
-    private void requireRemovable(FilePath path, Switch names) throws StorageException {
+    private void requireRemovable(FilePath path, Switch fileSwitch) throws StorageException {
         try {
-            names.requireChangeable(path);
+            fileSwitch.requireChangeable(path);
         } catch (StorageException e) {
             noteRemoval(path, e);
             throw e;
@@ -296,18 +307,18 @@ final class Publisher {
         return new TreeMap<>(undeleted);
     }
 
-    private List<PublishedFile> run(Switch names, List<FilePath> taken, boolean together) throws StorageException {
+    private List<PublishedFile> run(Switch fileSwitch, List<FilePath> taken, boolean isAtomic) throws StorageException {
         List<PublishedFile> removed;
         try {
-            removed = names.run(parts.now(), manifest.appliedIndex(), parts.losses(), together);
+            removed = fileSwitch.run(parts.now(), manifest.appliedIndex(), parts.losses(), isAtomic);
         } catch (StorageException e) {
             taken.forEach(path -> noteRemoval(path, e));
             throw e;
         }
-        names.doubted().forEach(contents::publishedInDoubt);
-        Switched effect = names.effect(removed);
+        fileSwitch.doubted().forEach(contents::publishedInDoubt);
+        Switched effect = fileSwitch.effect(removed);
         parts.announce(effect);
-        taken.forEach(path -> noteRemoval(path, names.refusal(path)));
+        taken.forEach(path -> noteRemoval(path, fileSwitch.refusal(path)));
         parts.collector().switched(effect);
         return removed;
     }
@@ -317,7 +328,8 @@ final class Publisher {
         if (!manifest.isSettled()) {
             return Outcome.of(Result.POSTPONED);
         }
-        // Read before the manifest, because a registration ends after its log entry is applied.
+        // Check for a running in-place registration before reading the manifest. One that has just ended is then
+        // already visible in the manifest.
         boolean undoesRegistration;
         try {
             undoesRegistration = undoesRegistration(entry);
@@ -340,8 +352,9 @@ final class Publisher {
     }
 
     /**
-     * Returns true if publishing {@code entry} would repair a path whose new file is being registered in place, or may be
-     * soon. A local put of the old content is no repair, and its caller may be the one that has the registration open.
+     * Returns true if publishing {@code entry} as a repair would overwrite a file that a program is registering in
+     * place, or may register soon. Returns false during a local put of the old content, because the put's caller may be
+     * that same program, and would wait for itself.
      */
     private boolean undoesRegistration(FileEntry entry) throws StorageException {
         PublishedFile known = journal.get(entry.path());
@@ -393,7 +406,7 @@ final class Publisher {
         switching.lockInterruptibly();
         try {
             journal.begin(paths);
-            Switch names = new Switch(disk, journal, kept, log);
+            Switch fileSwitch = new Switch(disk, journal, kept, log);
             Map<FilePath, Removal> removals = new HashMap<>();
             boolean isSettled = manifest.isSettled();
             List<FilePath> taken = new ArrayList<>();
@@ -404,8 +417,8 @@ final class Publisher {
                 removals.put(path, rejection == null ? Removal.NOTHING : rejection);
                 try {
                     if (rejection == null) {
-                        requireRemovable(path, names);
-                        names.take(path);
+                        requireRemovable(path, fileSwitch);
+                        fileSwitch.take(path);
                         taken.add(path);
                     }
                 } catch (StorageException e) {
@@ -414,7 +427,7 @@ final class Publisher {
             }
             if (!taken.isEmpty()) {
                 attributes.record();
-                run(names, taken, false).forEach(file -> removals.put(file.path(), new Removal(file, false)));
+                run(fileSwitch, taken, false).forEach(file -> removals.put(file.path(), new Removal(file, false)));
             }
             return paths.stream().map(removals::get).toList();
         } finally {
@@ -423,7 +436,10 @@ final class Publisher {
         }
     }
 
-    /** Brings the journal up to date about a path that is to lose its file. May hash the file. */
+    /**
+     * Finds out if this node wrote the file at a path that is about to be removed, and updates the journal. May hash
+     * the file.
+     */
     private void identify(FilePath path) throws StorageException, InterruptedException {
         contents.recognise(journal.get(path));
         Collection<FileEntry> versions = leftovers.take(path);
@@ -436,7 +452,8 @@ final class Publisher {
             return;
         }
         for (FileEntry deleted : versions) {
-            // The first hash tells which version can match.
+            // The digest is cached after the first hash, so versions with a different digest are skipped without
+            // reading the file again.
             if (leftovers.mayBe(deleted, seen)
                     && !foreign.isOther(path, deleted.sha256(), seen.stamp())
                     && contents.verify(deleted, 0) == Presence.HERE) {
@@ -452,7 +469,7 @@ final class Publisher {
             return Removal.NOTHING;
         }
         FileEntry registered = manifest.get(path);
-        // Keep this order: a change reaches the manifest before it is announced.
+        // Check isMidChange() before isChanging(), because the manifest applies a change before it notifies the puller.
         if (manifest.isMidChange()) {
             return Removal.POSTPONED;
         }
@@ -466,10 +483,11 @@ final class Publisher {
         if (registered == null) {
             return true;
         }
-        boolean isOther = !registered.hasContentOf(known.entry())
+        boolean hasDifferentContent = !registered.hasContentOf(known.entry())
                 || foreign.isOther(known.path(), registered.sha256(), known.stamp());
-        // A wanted new content replaces this copy by a rename. Until then, this copy may be the last one.
-        return isOther && !wanted.wants(registered);
+        // If this node wants the new content, leave the old file until the new one is renamed over it, because the old
+        // file may be the last copy.
+        return hasDifferentContent && !wanted.wants(registered);
     }
 
     /** A kept file that is being published. */
@@ -490,7 +508,10 @@ final class Publisher {
             this.bytes = kept.use(name);
         }
 
-        /** Requires the lock of the switch, because verified bytes replace a kept file under that lock. */
+        /**
+         * Reads the kept file's current stamp. Requires the store's lock, because a verified copy may otherwise replace
+         * the file.
+         */
         void readStamp() throws StorageException {
             Kept now = bytes == null ? null : kept.get(name);
             stamp = now == null ? null : now.isLinked() ? kept.stat(name) : now.stamp();
@@ -503,8 +524,9 @@ final class Publisher {
         }
 
         /**
-         * Returns true if the file can be published. If its bytes are not kept here, marks the file as failed. A file that has become stale since the
-         * puller found it counts, because a change would starve if all its files needed a hash after their last change of attributes.
+         * Returns true if the file can be published. If its bytes are not kept here, marks the file as failed. A file
+         * whose verification was outdated by an attribute change is still accepted. Otherwise frequent attribute
+         * changes could delay a multi-file change forever.
          */
         boolean isReady() {
             if (stamp == null && outcome == null) {
@@ -534,7 +556,7 @@ final class Publisher {
 
         private void copySpare() throws StorageException {
             if (!parts.space().has(entry.sizeBytes())) {
-                parts.collector().hurry(); // the file needs no copy once its promise has ended
+                parts.collector().hurry(); // ending the round makes the extra copy unnecessary
                 throw new StorageException(
                         StorageException.Kind.NO_ROOM,
                         "No room for the second copy that " + entry.path()
@@ -549,8 +571,11 @@ final class Publisher {
             }
         }
 
-        /** The attributes that the path will have after the switch. A file that was registered in place has another stamp than its kept copy. */
-        FileStamp shownStamp() throws StorageException {
+        /**
+         * Returns the stamp that the file at the path will have after the switch. It differs from the kept copy's stamp
+         * if the file was registered in place and had to be copied.
+         */
+        FileStamp stampAfterSwitch() throws StorageException {
             return Objects.requireNonNullElse(placedStamp(), Objects.requireNonNull(stamp));
         }
 

@@ -12,10 +12,12 @@ public interface PutFile extends AutoCloseable {
     void write(ByteBuffer bytes) throws StorageException;
 
     /**
-     * Lets members fetch the complete chunks as an upload, until the put ends. Call this before the first write. Nothing is offered while the
-     * bytes are the beginning of the published file, because the members probably have that content.
+     * Lets other members prefetch the completed chunks while the put is still being written. Call this before the first
+     * write. Nothing is offered while the bytes so far match the start of the published file, because the members
+     * probably have that content.
      *
-     * @param onChunk gets the id and the bytes of the upload after each chunk, on the writing thread. An abandoned put withdraws its bytes
+     * @param onChunk gets the id and the bytes of the upload after each chunk, on the writing thread. An abandoned put
+     *     withdraws its bytes
      */
     void offer(BiConsumer<Sha256, Arrival> onChunk);
 

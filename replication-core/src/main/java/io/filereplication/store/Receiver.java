@@ -34,9 +34,15 @@ import org.slf4j.LoggerFactory;
  */
 final class Receiver {
     private static final Logger LOG = LoggerFactory.getLogger(Receiver.class);
-    /** If the first file of another path turns out to be damaged, a second one is tried. */
+    /**
+     * Number of attempts to reuse a local file with the same content. The second attempt covers a first source that
+     * turns out to be corrupt.
+     */
     private static final int LOCAL_TRIES = 2;
-    /** No peer waits longer for a relay. Afterwards a peer must learn that the file is not here, or it would never count its attempts. */
+    /**
+     * For this long after failing to store a file, this node tells peers that it cannot relay the file. No peer waits
+     * longer for a relay. Later requests get a "not here" reply, which the peer counts as a failed attempt.
+     */
     private static final Duration FAILED_RELAY_TIME = Duration.ofSeconds(10);
 
     private static final int MAX_FAILED_RELAYS = 4_096;
@@ -51,7 +57,10 @@ final class Receiver {
     private final PartialFiles partials;
     /** The open partial files, by name. */
     private final Map<String, PartialFiles.Open> receiving = new ConcurrentHashMap<>();
-    /** The time of the first failure of each name, the oldest first. Guarded by this. */
+    /**
+     * For each file that this node could not store for relaying, the time of the first failure, oldest first. Guarded
+     * by this.
+     */
     private final Map<String, Long> failedRelays = new LinkedHashMap<>();
 
     Receiver(StoreParts parts, ContentInspector contents, Reuse reuse) {
@@ -89,7 +98,10 @@ final class Receiver {
         }
     }
 
-    /** A prefetch may have any content. The parts of an S3 upload are hidden, and may wait for each other's workers. */
+    /**
+     * Returns true if a running download may deliver this content. Any prefetch counts, because its digest is not known
+     * yet. So does any hidden file, because it may be a part of an S3 upload behind which the wanted part is queued.
+     */
     private boolean mayBeArriving(Sha256 content) {
         return receiving.values().stream()
                 .map(PartialFiles.Open::entry)
@@ -102,7 +114,7 @@ final class Receiver {
     PartialFile prefetch(FileEntry upload) throws StorageException {
         String name = begin(upload);
         try {
-            disk.delete(Names.inPartial(name)); // an earlier process may have left it
+            disk.delete(Names.inPartial(name)); // an earlier process may have left a partial file
             return open(upload, name, parts.space().reserveFree());
         } catch (Throwable e) {
             parts.partials().end(name);
@@ -119,7 +131,9 @@ final class Receiver {
         return name;
     }
 
-    /** The caller reserves first, so that a rejected file leaves no trace. */
+    /**
+     * Opens the partial file. The caller reserves the space beforehand, so that no file is created if the disk is full.
+     */
     private PartialFile open(FileEntry entry, String name, Reservation space) throws StorageException {
         PartialFiles.Open open = partials.open(entry, name, space, () -> {
             receiving.remove(name);
@@ -150,7 +164,7 @@ final class Receiver {
         return failedNanos != null && scheduler.nanoTime() - failedNanos < FAILED_RELAY_TIME.toNanos();
     }
 
-    /** Marks a file that is being relayed as doubtful. It is hashed again when it is complete. */
+    /** Marks a file that is being relayed as possibly corrupt. It is hashed again when it is complete. */
     void doubt(FilePath path, Sha256 sha256) {
         PartialFiles.Open open = receiving.get(Names.of(path, sha256));
         Arrival arrival = open == null ? null : open.arrival();
@@ -167,7 +181,8 @@ final class Receiver {
         }
         KeptCopy copy = null;
         try {
-            // The link of a move is as good as the published file, which the scrub reads.
+            // A hard link to a published file, as created for a move, needs no new hash, because the periodic scrub
+            // verifies that inode.
             boolean isLink = found.isVerified() && parts.journal().hasInode(entry.sha256(), found.inode());
             PrefixDigests content = isLink || found.isVerifiedFor(entry, self)
                     ? contents.digestsOf(found, entry.path(), entry.sha256())
@@ -326,7 +341,7 @@ final class Receiver {
             return new IllegalStateException(this + " is already complete");
         }
 
-        /** Only the collector deletes a kept file. */
+        /** Closes this object without deleting the kept file, which only the collector may do. */
         @Override
         public void discard() {
             close();

@@ -21,10 +21,10 @@ public final class RecentPaths<V> {
     private final ConcurrentMap<FilePath, V> map;
     private final AtomicReferenceArray<@Nullable Slot<V>> slots = new AtomicReferenceArray<>(SLOTS);
 
-    /** Occupies a slot while the map changes. */
+    /** A marker that occupies a slot during an update of the map, so that readers do not cache an outdated value. */
     private final Slot<V> changing = new Slot<>(null, null);
 
-    /** {@code value} is null if the map lacks the path. */
+    /** A cached lookup. {@code value} is null if the map does not contain the path. */
     private record Slot<V>(
             @Nullable FilePath path, @Nullable V value) {}
 
@@ -40,13 +40,14 @@ public final class RecentPaths<V> {
         }
         V value = map.get(path);
         if (seen == null || seen.path() != null) {
-            // Fails if a change has begun since, because each change leaves a new object in the slot.
+            // The compare-and-set fails if an update has started since the slot was read, because each update stores a
+            // new object there.
             slots.compareAndSet(index, seen, new Slot<>(path, value));
         }
         return value;
     }
 
-    /** Gives the path a value, or removes it. Returns its former value. */
+    /** Sets the path's value, or removes the path if {@code value} is null. Returns the previous value. */
     public @Nullable V set(FilePath path, @Nullable V value) {
         int index = indexOf(path);
         slots.set(index, changing);

@@ -11,21 +11,26 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The parts of a concatenated file, so that a member that has them can build the file. A recipe is a small hidden file that the members
- * hold, and that is never registered, so it disappears with its round. It is only a hint: the result must have the SHA-256 of the file.
+ * Lists the parts of a concatenated file, so that a member that has them can build the file. A recipe is a small hidden
+ * file that the members hold, and that is never registered, so it is collected after its round has ended. It is only a
+ * hint: the result must have the SHA-256 of the file.
  *
  * <pre>
  *   version     1 byte, 1
  *   each part   SHA-256 (32), size (8), length of the path (2), path (UTF-8)
  * </pre>
  *
- * <p>Numbers are big-endian. The path of a part above 1 MiB is empty, because the {@link ContentIndex} finds such a part.
+ * <p>Numbers are big-endian. The path of a part above 1 MiB is empty, because the {@link ContentIndex} finds such a
+ * part.
  *
- * <p>A member that misses the recipe fetches the file. A field in the log entry would need a new log format, and a registered recipe would
- * need a second commit and a cleaner.
+ * <p>A member that misses the recipe fetches the file. Storing the list in the log entry would need a new log format,
+ * and registering the recipe would need a second commit and a later cleanup.
  */
 public final class Recipe {
-    /** A larger file would be fetched in the background, and could arrive after the file that it describes. */
+    /**
+     * Maximum size of a recipe. A larger one would be fetched in the background, and could arrive after the file that
+     * it describes.
+     */
     static final int MAX_BYTES = PrefixDigests.CHUNK_BYTES;
 
     private static final String PREFIX = FilePath.HIDDEN_PREFIX + "recipes/";
@@ -34,7 +39,10 @@ public final class Recipe {
 
     private Recipe() {}
 
-    /** A content, and a path that has it, if the content is too small for the index. */
+    /**
+     * One part of a concatenated file. {@code path} says where to find the part, and is null if the
+     * {@link ContentIndex} is used to find it.
+     */
     record Part(Sha256 sha256, long sizeBytes, @Nullable FilePath path) {}
 
     /** The path under which the members hold the recipe of {@code target}. */

@@ -9,11 +9,14 @@ import org.jspecify.annotations.Nullable;
 /**
  * An entry that was deleted or replaced. {@link Losses} decides what becomes of its bytes.
  *
- * @param isLost true if a user has lost the file, so that it belongs into the trash. False for a hidden file, an empty marker of S3, the old path of a moved
- *     file, and after the trash was emptied
+ * @param isLost true if a user has lost the file, so that it belongs in the trash. False for a hidden file, an empty
+ *     marker of S3, the old path of a moved file, and after the trash was emptied
  */
 record Removed(DeletedFile file, boolean isLost) {
-    /** The journal's time of a file that is not lost. Older builds take such a file for expired. */
+    /**
+     * The deletion time that the journal stores for a file that must bypass the trash. Older builds treat such a file
+     * as expired.
+     */
     private static final Instant NOT_LOST = Instant.ofEpochMilli(-1);
 
     Removed {
@@ -28,17 +31,20 @@ record Removed(DeletedFile file, boolean isLost) {
         return isLost ? file : new DeletedFile(entry(), NOT_LOST);
     }
 
-    /** The same file, no longer meant for the trash. */
+    /** Returns a copy of this removal whose file is deleted permanently instead of moving to the trash. */
     Removed discarded() {
         return new Removed(file, false);
     }
 
-    /** Returns true if this is about {@code other}, or about a later registration of its content. */
+    /** Returns true if the removed entry is {@code other} or a later registration of the same content. */
     boolean covers(FileEntry other) {
         return !other.contentLsn().isAfter(entry().contentLsn());
     }
 
-    /** Ignores the time, which the switch that takes the path sets again. */
+    /**
+     * Returns true if both removals are for the same entry. Ignores the deletion time, because the switch that removes
+     * the file updates it.
+     */
     boolean isSameAs(@Nullable Removed other) {
         return other != null && other.entry().equals(entry());
     }

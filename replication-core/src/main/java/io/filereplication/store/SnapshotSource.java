@@ -15,9 +15,10 @@ import org.jspecify.annotations.Nullable;
  */
 public interface SnapshotSource extends FileSource {
     /**
-     * Returns the snapshots to offer in response to a member's request, the newest first. From memory.
+     * Returns the snapshots to offer in response to a member's request, the newest first. Does no I/O.
      *
-     * @param needed the snapshot that the member is fetching, or the last entry that it has applied since; null: nothing
+     * @param needed the snapshot that the member is fetching, or the last entry that it has applied since; null if the
+     *     member needs neither
      */
     List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId needed);
 }

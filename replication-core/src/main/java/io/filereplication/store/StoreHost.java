@@ -75,7 +75,10 @@ public record StoreHost(
             return List.of();
         }
 
-        /** Queues the hashing of a published file that the store has found doubtful. Returns false if this node does not want the file. */
+        /**
+         * Queues the hashing of a published file that the store suspects of corruption. Returns false if this node does
+         * not want the file.
+         */
         default boolean verifySoon(FileEntry entry) {
             return false;
         }

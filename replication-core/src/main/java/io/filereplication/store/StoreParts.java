@@ -65,7 +65,7 @@ record StoreParts(
         void run() throws E;
     }
 
-    /** Waits for the running switch, and lets no other begin. */
+    /** Runs {@code query} under the store's lock, so that no switch runs at the same time. */
     <T, E extends Exception> T betweenSwitches(Query<T, E> query) throws E {
         switching.lock();
         try {
@@ -103,7 +103,10 @@ record StoreParts(
         return host.clock().millis();
     }
 
-    /** Stores the digests of a file, which takes an inode. The caller must not hold {@link #switching}. */
+    /**
+     * Stores the digests of a file, and frees an inode for them if the disk has none left. The caller must not hold
+     * {@link #switching}.
+     */
     void saveDigests(PrefixDigests content) throws StorageException {
         space.withSpace(0, () -> {
             digests.save(content);

@@ -44,7 +44,10 @@ public record StoredJournal(
                 deleted);
     }
 
-    /** The puller hears a change before the manifest shows it as applied, so a switch can be one entry ahead of the index in its record. */
+    /**
+     * Returns the last log index that the journal reflects. This can be one more than the recorded index, because the
+     * puller is notified of a change before the applied index advances.
+     */
     private static long lastIndex(Journal journal) {
         long next = journal.appliedIndex() + 1;
         return journal.published().values().stream()

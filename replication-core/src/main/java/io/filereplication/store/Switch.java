@@ -41,13 +41,13 @@ import org.slf4j.LoggerFactory;
  * why each other fsync is needed.
  *
  * <p>The fsyncs take time, so a change of several paths checks its kept files again after step 2, and revokes the record if one is gone or in
- * doubt. From step 3 on, such a change is completed: a hash that finds damage waits for the switch, and the file is published in doubt and repaired.
+ * doubt. From step 3 on, such a change is completed: a hash that finds damage waits for the switch, and the file is published, marked as possibly corrupt, and repaired.
  *
  * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to
  * {@code kept/} in step 3, so its path is empty until step 4. Copying the old file would fail on a full disk, and for a file that cannot be
  * read.
  *
- * <p>A path is blocked while one of its segments has a {@linkplain Disk#folding twin} on the disk that this switch does not remove.
+ * <p>A path is blocked while one of its segments has a {@linkplain Disk#folding twin} on the disk that this switch does not remove. A twin is a different spelling that the disk treats as the same name, such as {@code A} for {@code a}.
  *
  * <p>Used once, with the store's lock held.
  */
@@ -62,7 +62,7 @@ final class Switch {
 
     private final List<Given> given = new ArrayList<>();
     private final Set<FilePath> taken = new LinkedHashSet<>();
-    /** Files that lose their name, by that name. */
+    /** The files that this switch removes or replaces, keyed by their path. */
     private final Map<String, Old> old = new LinkedHashMap<>();
     /** Kept copies of the old files. They stay marked as in use until the journal records the removal, because until then the collector could delete them. */
     private final List<Kept> copies = new ArrayList<>();
@@ -74,12 +74,18 @@ final class Switch {
     private final Set<String> writable = new HashSet<>();
     /** Cache for {@link Disk#twinOf}. */
     private final Map<String, String> listed = new HashMap<>();
-    /** Cache: true if this switch removes the twin. */
+    /**
+     * For each name on the disk that collides with a new path by spelling, for example in case: true if this switch
+     * removes it.
+     */
     private final Map<String, Boolean> twins = new HashMap<>();
-    /** The given paths and their directories, by their folded form. */
+    /**
+     * The new paths and their parent directories, keyed by their {@linkplain Disk#folding case-folded} form, to detect
+     * collisions within this switch.
+     */
     private final Map<String, String> spellings = new HashMap<>();
 
-    private final Map<String, StorageException> refusals = new HashMap<>();
+    private final Map<String, StorageException> removalFailures = new HashMap<>();
 
     Switch(Disk disk, Journal journal, KeptFiles kept, NodeLog log) {
         this(disk, journal, kept, log, (path, seen) -> {
@@ -103,13 +109,13 @@ final class Switch {
         PublishedFile find(FilePath path, Seen seen);
     }
 
-    /** A kept file that gets its path. */
+    /** A kept file that this switch publishes. */
     static final class Given {
         private final PublishedFile file;
         private final KeptFiles.@Nullable Spare spare;
         /** True if the path already has the file, because it was registered in place. */
-        private boolean isThere;
-        /** True if the file got its path in doubt, because it was too late to stop its change. */
+        private boolean isAlreadyAtPath;
+        /** True if the file was published although it may be corrupt, because its change could no longer be aborted. */
         private boolean isDoubted;
 
         private @Nullable PublishedFile replaced;
@@ -127,7 +133,7 @@ final class Switch {
         }
     }
 
-    /** A file that loses its name. */
+    /** An existing file that this switch removes or replaces. */
     private static final class Old {
         final String name;
         final Seen seen;
@@ -139,9 +145,9 @@ final class Switch {
         @Nullable
         String moveTo;
 
-        /** True if the file still has its name because the disk failed. */
+        /** True if the file is still at its path because of a disk error. */
         boolean stays;
-        /** True if the file was to be replaced, and has lost its name although that failed. */
+        /** True if the file was unlinked even though its replacement could not be published. */
         boolean isUnlinked;
 
         Old(String name, Seen seen, @Nullable PublishedFile ours, boolean replaced) {
@@ -162,9 +168,10 @@ final class Switch {
     }
 
     /**
-     * Adds a file that gets its path. Call {@link #take} first.
+     * Adds a file to publish. Call {@link #take} first.
      *
-     * @param isNew false during recovery: the journal already has the switch, so it is too late to check that the path can be changed
+     * @param isNew false during recovery: the journal already has the switch, so it is too late to check that the path
+     *     can be changed
      * @param isDeleted tests if the manifest no longer has a path
      * @throws StorageException if the path is blocked; the file is then not added
      */
@@ -175,10 +182,10 @@ final class Switch {
         String twin = disk.twinOf(path.value(), listed);
         if (twin != null) {
             removeTwin(twin, path, isDeleted);
-        } else if (reach(path, inTheWay)) {
+        } else if (parentsExist(path, inTheWay)) {
             statTarget(file, inTheWay, above);
         }
-        if (isNew && !file.isThere) {
+        if (isNew && !file.isAlreadyAtPath) {
             requireChangeable(path);
         }
         UnaryOperator<String> fold = disk.folding();
@@ -196,16 +203,17 @@ final class Switch {
     }
 
     /**
-     * Makes this switch remove the twin with all its files, or throws if one of them must stay. If this switch removes any files, it may also
-     * remove those that another change has deleted. Otherwise two changes that each rename a part of one directory would wait for each other forever.
+     * Makes this switch remove {@code twin}, a file or directory whose spelling collides with {@code path}. Throws if
+     * one of its files must stay. If this switch removes any files, it may also remove those that another change has
+     * deleted. Otherwise two changes that each rename a part of one directory would wait for each other forever.
      */
     private void removeTwin(String twin, FilePath path, Predicate<FilePath> isDeleted) throws StorageException {
         if (!taken.isEmpty() && twins.putIfAbsent(twin, false) == null) {
             List<Old> files = new ArrayList<>();
             List<String> above = new ArrayList<>();
             findFiles(twin, path, files, above);
-            Predicate<FilePath> mayGo = isDeleted.or(taken::contains);
-            if (files.stream().allMatch(file -> file.ours != null && mayGo.test(file.ours.path()))) {
+            Predicate<FilePath> mayRemove = isDeleted.or(taken::contains);
+            if (files.stream().allMatch(file -> file.ours != null && mayRemove.test(file.ours.path()))) {
                 files.forEach(file -> take(FilePath.of(file.name)));
                 emptied.addAll(above);
                 twins.put(twin, true);
@@ -221,7 +229,10 @@ final class Switch {
         return new StorageException(StorageException.Kind.IN_THE_WAY, twin + " blocks " + path + why);
     }
 
-    /** Returns the object that has exactly this path, or null. A moved file has the same stamp under both spellings. */
+    /**
+     * Stats the path, but returns null if the name on the disk is spelled differently. On a case-insensitive disk, the
+     * stamp alone does not reveal a rename from {@code a} to {@code A}.
+     */
     private @Nullable Seen statExactly(FilePath path) throws StorageException {
         return disk.twinOf(path.value(), listed) == null ? disk.stat(path.value()) : null;
     }
@@ -232,7 +243,7 @@ final class Switch {
     }
 
     /** Returns true if all directories above the path exist. A file in place of a directory is added to {@code inTheWay}. */
-    private boolean reach(FilePath path, List<Old> inTheWay) throws StorageException {
+    private boolean parentsExist(FilePath path, List<Old> inTheWay) throws StorageException {
         String name = path.value();
         for (int slash = name.indexOf('/'); slash >= 0; slash = name.indexOf('/', slash + 1)) {
             String directory = name.substring(0, slash);
@@ -264,8 +275,8 @@ final class Switch {
         }
         switch (seen.kind()) {
             case FILE -> {
-                file.isThere = file.file.isStill(seen);
-                if (!file.isThere) {
+                file.isAlreadyAtPath = file.file.isStill(seen);
+                if (!file.isAlreadyAtPath) {
                     inTheWay.add(new Old(path.value(), seen, former.find(path, seen), true));
                 }
             }
@@ -313,12 +324,15 @@ final class Switch {
                 name + " is a link, a device or another file system, and blocks " + path + ": remove " + name);
     }
 
-    /** Adds a path that loses its file. If another program has changed or replaced the file, it stays. */
+    /** Adds a path whose file this switch removes. The file stays if another program has changed or replaced it. */
     void take(FilePath path) {
         taken.add(path);
     }
 
-    /** Finds the published files at the paths that lose theirs. Returns the other objects at these paths. */
+    /**
+     * Adds this node's files at the paths to be removed to {@link #old}. Returns anything else that is found at those
+     * paths.
+     */
     private Map<FilePath, Seen> findTaken() throws StorageException {
         Map<FilePath, Seen> others = new LinkedHashMap<>();
         for (FilePath path : taken) {
@@ -340,19 +354,19 @@ final class Switch {
      * has its name stays published, and the removal is tried again.
      *
      * @param appliedIndex the manifest's applied index on this node
-     * @param together true if the paths belong to one change
+     * @param isAtomic true if the paths belong to one change
      * @return the files that lost their path and were not replaced
      */
-    List<PublishedFile> run(long nowMillis, long appliedIndex, Losses losses, boolean together)
+    List<PublishedFile> run(long nowMillis, long appliedIndex, Losses losses, boolean isAtomic)
             throws StorageException {
         try {
-            return change(nowMillis, appliedIndex, losses, together);
+            return change(nowMillis, appliedIndex, losses, isAtomic);
         } finally {
             copies.forEach(kept::release);
         }
     }
 
-    private List<PublishedFile> change(long nowMillis, long appliedIndex, Losses losses, boolean together)
+    private List<PublishedFile> change(long nowMillis, long appliedIndex, Losses losses, boolean isAtomic)
             throws StorageException {
         journal.begin(taken);
         findTaken();
@@ -361,8 +375,9 @@ final class Switch {
                 nowMillis, appliedIndex, given.stream().map(file -> file.file).toList(), List.copyOf(taken));
         losses.leaving(journal.leaving(record));
         journal.write(record);
-        // If the old file is moved away first, leaving the new one out would empty the path.
-        boolean isIndivisible = (together && given.size() + taken.size() > 1)
+        // No file may be skipped in a multi-file change. The same applies if an old file must be moved away first,
+        // because skipping its replacement would leave the path empty.
+        boolean isIndivisible = (isAtomic && given.size() + taken.size() > 1)
                 || old.values().stream().anyMatch(file -> file.replaced && file.moveTo != null);
         if (isIndivisible) {
             revokeUnlessAllKept();
@@ -376,7 +391,8 @@ final class Switch {
                 lost.add(file);
             }
         }
-        // Readers take no lock, so a file in doubt must not be trusted even for a moment.
+        // Mark possibly corrupt files in the same update that publishes them, because readers take no lock and would
+        // otherwise trust them for a moment.
         List<PublishedFile> published = given.stream()
                 .map(file -> file.isDoubted ? file.file.doubted() : file.file)
                 .toList();
@@ -385,7 +401,10 @@ final class Switch {
         return lost;
     }
 
-    /** The files that {@link #run} has published in doubt. The journal has that doubt only in memory. */
+    /**
+     * Returns the files that {@link #run} has published although they may be corrupt. The caller must record that
+     * suspicion durably.
+     */
     List<PublishedFile> doubted() {
         return given.stream()
                 .filter(file -> file.isDoubted)
@@ -396,7 +415,7 @@ final class Switch {
     private void revokeUnlessAllKept() throws StorageException {
         try {
             for (Given file : given) {
-                if (!file.isThere && !file.file.stamp().equals(kept.stat(Names.of(file.file.entry())))) {
+                if (!file.isAlreadyAtPath && !file.file.stamp().equals(kept.stat(Names.of(file.file.entry())))) {
                     throw notKept(file.file.entry());
                 }
             }
@@ -411,8 +430,8 @@ final class Switch {
     }
 
     /**
-     * Marks a file as doubtful if its rename or unlink failed, because the operation may have taken effect anyway. This process or the next
-     * one retries.
+     * Marks a file for verification if its rename or unlink failed, because the operation may have taken effect anyway.
+     * This process or the next one retries.
      */
     private void doubtFailures() {
         for (Given file : given) {
@@ -430,7 +449,10 @@ final class Switch {
         }
     }
 
-    /** The effect of {@link #run}, which has returned {@code lost}. */
+    /**
+     * Returns the files that this switch has published, replaced and removed. {@code lost} is the result of
+     * {@link #run}.
+     */
     Switched effect(List<PublishedFile> lost) {
         List<FileEntry> published = new ArrayList<>();
         Map<FilePath, FileEntry> replaced = new HashMap<>();
@@ -449,13 +471,16 @@ final class Switch {
     /** The reason why the old file at the path could not be removed, or null. */
     @Nullable
     StorageException refusal(FilePath path) {
-        return refusals.get(path.value());
+        return removalFailures.get(path.value());
     }
 
-    /** Crash recovery: repeats steps 3 and 4 for the switches after the journal's beginning, because their renames may not be durable. */
+    /**
+     * Crash recovery: repeats the renames and unlinks of all switches since the journal's checkpoint, because they may
+     * not be durable.
+     */
     static void finish(Disk disk, Journal journal, KeptFiles kept, NodeLog log) throws StorageException {
         Map<FilePath, List<PublishedFile>> before = journal.takeFormer();
-        Switch last = new Switch(
+        Switch recovery = new Switch(
                 disk,
                 journal,
                 kept,
@@ -464,21 +489,22 @@ final class Switch {
                         .filter(file -> file.isStill(seen))
                         .reduce((older, newer) -> newer)
                         .orElse(null));
-        before.keySet().stream().filter(path -> journal.get(path) == null).forEach(last::take);
+        before.keySet().stream().filter(path -> journal.get(path) == null).forEach(recovery::take);
         for (Map.Entry<FilePath, List<PublishedFile>> versions : before.entrySet()) {
             PublishedFile file = journal.get(versions.getKey());
             if (file != null) {
-                last.giveAgain(file, versions.getValue());
+                recovery.republish(file, versions.getValue());
             }
         }
-        last.findTaken().forEach((path, seen) -> last.doubtRestored(seen, before.getOrDefault(path, List.of())));
-        last.keepOldFiles(true);
-        last.changeNames(true);
-        last.doubtFailures();
-        last.copies.forEach(kept::release);
+        recovery.findTaken()
+                .forEach((path, seen) -> recovery.doubtRestored(seen, before.getOrDefault(path, List.of())));
+        recovery.keepOldFiles(true);
+        recovery.changeNames(true);
+        recovery.doubtFailures();
+        recovery.copies.forEach(kept::release);
     }
 
-    private void giveAgain(PublishedFile file, List<PublishedFile> versions) throws StorageException {
+    private void republish(PublishedFile file, List<PublishedFile> versions) throws StorageException {
         Seen seen = statExactly(file.path());
         if (file.isStill(seen)) {
             return;
@@ -515,12 +541,13 @@ final class Switch {
                 .ifPresent(file -> journal.stays(file.doubted()));
     }
 
-    // Step 1.
+    // Step 1 of a switch: hard-links each file that will be removed or replaced into {@code kept/}.
 
     private void keepOldFiles(boolean isRepeated) throws StorageException {
         for (Old file : old.values()) {
             String keptName = file.ours == null ? kept.freeName(file.seen.stamp()) : Names.of(file.ours.entry());
-            // After the first run of the switch, a put may have brought a better copy, and promised it.
+            // During crash recovery, do not replace an existing kept file: a later put may have stored and promised an
+            // intact copy.
             Kept.Trust trust = isRepeated && kept.get(keptName) != null ? Kept.Trust.DOUBTED : file.trust();
             try {
                 copies.add(kept.link(file.name, keptName, file.seen.stamp(), file.path(), trust));
@@ -542,12 +569,13 @@ final class Switch {
         kept.sync();
     }
 
-    // Steps 3 and 4.
+    // Steps 3 and 4 of a switch: changing the published paths.
 
     /**
-     * Failures here are logged. This process or the next one repeats the failed parts.
+     * Removes the old files and publishes the new ones. Failures are logged, and this process or the next one retries
+     * them.
      *
-     * @param isIndivisible false if a file that is in doubt by now can be left out
+     * @param isIndivisible true if even a possibly corrupt file must be published, false if it can be skipped
      */
     private void changeNames(boolean isIndivisible) {
         moveOldFiles();
@@ -560,7 +588,8 @@ final class Switch {
         }
         emptied.forEach(this::deleteDirectory);
         listed.clear();
-        // The new path of a moved file must not share the inode with the old one.
+        // If the old path of a moved file could not be removed, do not publish its new path, because the two would
+        // share an inode.
         Set<FileStamp> staying = old.values().stream()
                 .filter(file ->
                         file.stays && ContentIndex.covers(file.seen.stamp().sizeBytes()))
@@ -572,13 +601,14 @@ final class Switch {
                 if ((before != null && before.stays) || staying.contains(file.file.stamp())) {
                     throw new StorageException("Cannot move the old file away");
                 }
-                // The removal of a twin may have failed, and Disk.folding may have missed one among the given files.
+                // Check again for a name that differs only in spelling: its removal may have failed, or Disk.folding
+                // may have missed a collision between two new files.
                 String twin = disk.twinOf(file.file.path().value(), listed);
                 if (twin != null) {
                     throw blockedByTwin(twin, file.file.path());
                 }
                 makeDirectories(file.file.path().value());
-                if (file.isThere) {
+                if (file.isAlreadyAtPath) {
                     kept.published(Names.of(file.file.entry()));
                 } else {
                     file.isDoubted = !kept.publish(
@@ -598,7 +628,10 @@ final class Switch {
         }
     }
 
-    /** Empties a path that did not get its new file if its old file was moved to another path, because two paths must not share an inode. */
+    /**
+     * Unlinks an old file whose replacement has failed, if this switch has also published that file at another path.
+     * Two paths must not share an inode.
+     */
     private void unlinkShared() {
         for (Given failed : given) {
             Old before =
@@ -646,7 +679,7 @@ final class Switch {
 
     private void stays(Old file, StorageException failure) {
         file.stays = true;
-        refusals.put(file.name, failure);
+        removalFailures.put(file.name, failure);
         log.failure(LOG, "cannot remove {}; will retry", file.name, failure);
     }
 
@@ -670,7 +703,7 @@ final class Switch {
     /** Deletes an empty directory. Returns true if it is gone. */
     private boolean deleteDirectory(String directory) {
         try {
-            // The name may belong to a file by now.
+            // A file may have replaced the directory in the meantime.
             Seen seen = disk.stat(directory);
             boolean gone = seen != null && seen.kind() == Disk.Kind.DIRECTORY && disk.delete(directory);
             if (gone) {

@@ -28,16 +28,16 @@ record UnpublishedWalk(Disk disk, NodeLog log, String prefix, Predicate<FilePath
 
     private void visitDirectory(String directory) throws StorageException {
         Set<String> undecoded = new HashSet<>();
-        for (String last : list(directory)) {
-            String name = directory.isEmpty() ? last : directory + "/" + last;
+        for (String fileName : list(directory)) {
+            String name = directory.isEmpty() ? fileName : directory + "/" + fileName;
             if (!isSelected(name)) {
                 continue;
             }
             // Only one of the names that Java decodes to the same text can be valid UTF-8.
-            if (Switch.mayBeUndecoded(last) && !undecoded.add(last)) {
+            if (Switch.mayBeUndecoded(fileName) && !undecoded.add(fileName)) {
                 reportMisnamed(name);
             } else {
-                visit(name, last);
+                visit(name, fileName);
             }
         }
     }
@@ -58,7 +58,7 @@ record UnpublishedWalk(Disk disk, NodeLog log, String prefix, Predicate<FilePath
         }
     }
 
-    /** Returns true if the name has the prefix, or leads to names that have it. */
+    /** Returns true if the name has the prefix, or is a parent directory of the prefix. */
     private boolean isSelected(String name) {
         boolean isHidden = FilePath.HIDDEN_PREFIX.equals(name + "/") && !prefix.startsWith(FilePath.HIDDEN_PREFIX);
         if (isHidden || name.equals(Names.OWN)) {
@@ -67,12 +67,12 @@ record UnpublishedWalk(Disk disk, NodeLog log, String prefix, Predicate<FilePath
         return name.startsWith(prefix) || prefix.startsWith(name + "/");
     }
 
-    private void visit(String name, String last) throws StorageException {
+    private void visit(String name, String fileName) throws StorageException {
         boolean isTooLong = name.getBytes(StandardCharsets.UTF_8).length > FilePath.MAX_BYTES;
         Seen seen = isTooLong ? null : disk.stat(name);
         if (seen == null) {
             // If the name is valid, the file was deleted after the listing.
-            if (Switch.mayBeUndecoded(last) || Switch.pathOf(name) == null) {
+            if (Switch.mayBeUndecoded(fileName) || Switch.pathOf(name) == null) {
                 reportMisnamed(name);
             }
         } else if (seen.kind() == Disk.Kind.DIRECTORY) {

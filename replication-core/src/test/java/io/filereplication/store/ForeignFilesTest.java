@@ -11,7 +11,7 @@ final class ForeignFilesTest {
     private static final long INODE = 7;
 
     @Test
-    void aFileIsNewIfItReusesAnInodeAfterARepairOrARegistration() {
+    void theAgeOfAForeignFileResetsAfterARepairOrRegistrationEvenIfItsInodeIsReused() {
         ForeignFiles files = new ForeignFiles();
         FileStamp published = new FileStamp(1, 1, 1);
         FileStamp repaired = new FileStamp(2, 2, 2);

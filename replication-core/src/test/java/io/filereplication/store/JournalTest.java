@@ -81,7 +81,7 @@ final class JournalTest {
     }
 
     @Test
-    void theTimeOfAMismatchSurvivesACompactionByAnOldBuild() throws StorageException {
+    void theTimeOfAHistoryMismatchSurvivesACompactionByAnOldBuild() throws StorageException {
         Journal journal = open();
         journal.note(Map.of(Note.DISTRUST, "another history (noticed at 2026-01-02T03:04:05.006Z)"), 0, 3);
 
@@ -89,7 +89,7 @@ final class JournalTest {
     }
 
     @Test
-    void aStoredJournalCountsAFileThatWasPublishedBeforeItsEntryShowedAsApplied() throws Exception {
+    void theStoredAppliedIndexIncludesAFilePublishedOneEntryAheadOfTheRecordedIndex() throws Exception {
         try (Journal journal = open()) {
             publish(journal, 19, file("a", 20));
         }
@@ -98,7 +98,7 @@ final class JournalTest {
     }
 
     @Test
-    void remembersWhatWasPublishedRemovedAndNoted() throws Exception {
+    void publishedFilesRemovalsAndNotesSurviveAPowerLossAndACompaction() throws Exception {
         Journal journal = open();
         publish(journal, 1, file("a", 1), file("b", 2));
         publish(journal, 2, file("a", 3), file("c", 4).doubted());
@@ -124,9 +124,12 @@ final class JournalTest {
         disk.assertNothingOpen();
     }
 
-    /** If this test fails, the format has changed: raise its version and keep reading the old one. */
+    /**
+     * Compares the bytes with the format that {@link JournalRecord} documents. If this test fails, the format has
+     * changed: raise its version and keep reading the old one.
+     */
     @Test
-    void writesTheFormatThatIsDrawn() {
+    void serializesARecordInTheDocumentedFormat() {
         byte[] digest = new byte[Sha256.BYTES];
         Arrays.fill(digest, (byte) 0xd1);
         Lsn at = new Lsn(7, 2);
@@ -140,7 +143,7 @@ final class JournalTest {
                 at,
                 at);
         JournalRecord record = new JournalRecord(
-                Part.END_OF_BEGINNING,
+                Part.END_OF_CHECKPOINT,
                 1,
                 2,
                 List.of(new PublishedFile(entry, new FileStamp(5, 3, 4), false)),
@@ -176,9 +179,9 @@ final class JournalTest {
             to--;
         }
         journal.close();
-        MemoryDisk whole = disk;
+        MemoryDisk intactDisk = disk;
         for (int end = from; end < to; end++) {
-            disk = whole.now();
+            disk = intactDisk.now();
             try (Disk.Writer out = disk.write(name)) {
                 out.write(ByteBuffer.wrap(new byte[to - end]), end);
             }
@@ -194,20 +197,20 @@ final class JournalTest {
     }
 
     @Test
-    void aFlippedBitEndsTheJournalAndIsNeverBelieved() throws Exception {
+    void readingStopsBeforeARecordWithAFlippedBit() throws Exception {
         Journal journal = open();
         publish(journal, 1, file("a", 1));
         String name = journalName();
         publish(journal, 2, file("b", 2));
         journal.close();
-        MemoryDisk whole = disk;
+        MemoryDisk intactDisk = disk;
         byte[] bytes = Objects.requireNonNull(disk.bytes(name));
         int to = bytes.length;
         while (bytes[to - 1] == 0) {
             to--;
         }
         for (int offset = 0; offset < to; offset += 3) {
-            disk = whole.now();
+            disk = intactDisk.now();
             disk.rot(name, offset);
             journal = open();
             assertThat(files(journal)).isIn("", "a:1");
@@ -215,9 +218,9 @@ final class JournalTest {
         }
     }
 
-    /** A journal of another group or of a newer build is refused and not changed. */
+    /** A journal of another group or of a newer build is rejected and not changed. */
     @Test
-    void refusesAnotherGroupAndANewerFormat() throws Exception {
+    void rejectsAJournalOfAnotherGroupOrWithANewerFormat() throws Exception {
         open().close();
         assertThatThrownBy(() -> open(new GroupId(new UUID(0, 1))))
                 .hasMessageContaining("give this group a root of its own");
@@ -233,11 +236,14 @@ final class JournalTest {
         disk.assertNothingOpen();
     }
 
-    /** A valid record that this build cannot read is not damaged. The node must not continue without it. */
+    /**
+     * A record with a valid checksum but unknown content comes from a newer build. It must not be skipped like a torn
+     * record.
+     */
     @Test
-    void refusesARecordOfANewerBuildAndDoesNotChangeTheJournal() throws Exception {
+    void rejectsARecordOfANewerBuildAndLeavesTheJournalUnchanged() throws Exception {
         Journal journal = open();
-        // Ends with a text, so that the last byte of the journal is not zero.
+        // Write a text note last, because append() finds the end of the journal by its last non-zero byte.
         journal.note(Map.of(Note.SCRUB, "half"), 1, 1);
         journal.close();
         byte[] known = JournalRecord.ofSwitch(1, 2, List.of(), List.of()).toBytes();
@@ -247,9 +253,9 @@ final class JournalTest {
         newNote[known.length - 1] = 1;
         newNote[known.length] = 3;
         byte[] newField = Arrays.copyOf(known, known.length + 1);
-        MemoryDisk whole = disk;
+        MemoryDisk intactDisk = disk;
         for (byte[] payload : List.of(newPart, newNote, newField)) {
-            disk = whole.now();
+            disk = intactDisk.now();
             byte[] before = append(payload);
             assertThatThrownBy(this::open)
                     .isInstanceOf(StorageException.class)
@@ -257,7 +263,7 @@ final class JournalTest {
             assertThat(disk.bytes(journalName())).isEqualTo(before);
             disk.assertNothingOpen();
         }
-        disk = whole.now();
+        disk = intactDisk.now();
         append(known);
         open().close();
     }
@@ -285,7 +291,7 @@ final class JournalTest {
     /** The old journal is deleted after the new one is durable. */
     @Test
     @Tag("slow")
-    void aNewJournalTakesThePlaceOfALongOne() throws Exception {
+    void aLongJournalIsCompactedWithoutLosingFiles() throws Exception {
         Journal journal = open();
         String first = journalName();
         PublishedFile[] files = new PublishedFile[1_000];
@@ -305,7 +311,7 @@ final class JournalTest {
 
     /** After a failed fsync, the state of the old journal is unknown. A new journal gets all records. */
     @Test
-    void aFailedSyncBeginsANewJournal() throws Exception {
+    void theNextWriteAfterAFailedFsyncStartsANewJournalFile() throws Exception {
         Journal journal = open();
         publish(journal, 1, file("a", 1));
         String first = journalName();
@@ -321,9 +327,12 @@ final class JournalTest {
         next.close();
     }
 
-    /** The next process reads records that are not durable, and appends to them. */
+    /**
+     * After the failed fsync, the next process reads a record that is only in the page cache, and must make it durable
+     * before appending.
+     */
     @Test
-    void aFailedSyncOfTheLastProcessLosesNothingLater() throws Exception {
+    void aRecordWhoseFsyncFailedIsMadeDurableByTheNextProcess() throws Exception {
         Journal journal = open();
         publish(journal, 1, file("a", 1));
         disk.failWhen(Kind.FAILED, step -> step.startsWith("sync"));
@@ -340,9 +349,9 @@ final class JournalTest {
         last.close();
     }
 
-    /** A full disk still has room for the records of deleted files. */
+    /** The journal preallocates space for the records of deletions. */
     @Test
-    void hasRoomForRemovalsOnAFullDisk() throws Exception {
+    void removalsCanStillBeRecordedOnAFullDisk() throws Exception {
         Journal journal = open();
         PublishedFile[] files = new PublishedFile[500];
         for (int i = 0; i < files.length; i++) {

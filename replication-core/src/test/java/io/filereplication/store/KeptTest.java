@@ -60,7 +60,7 @@ final class KeptTest {
             removed           | .        .        .        .
             linkBegun         | .        .        .        .
             """)
-    void anEventChangesTheTrust(String event, String row) {
+    void eachEventMovesAKeptFileToTheExpectedTrustLevel(String event, String row) {
         assertThat(Stream.of(Trust.values())
                         .map(before -> cell(
                                 before,
@@ -81,7 +81,7 @@ final class KeptTest {
             linkBegun         | .         .         .         .         .
             doubted           | .         .         .         .         .
             """)
-    void anEventChangesTheSharing(String event, String row) {
+    void eachEventMovesAKeptFileToTheExpectedInodeSharingState(String event, String row) {
         assertThat(Stream.of(Sharing.values())
                         .map(before -> cell(
                                 before,
@@ -118,7 +118,7 @@ final class KeptTest {
             putEnded          | ''               | ''
             snapshotInstalled | ''               | ''
             """)
-    void anEventBeginsAndEndsClaims(String event, String begins, String ends) {
+    void eachEventAddsAndRemovesTheExpectedClaimsOnAKeptFile(String event, String begins, String ends) {
         Kept claimed = after(VACANT, "arrived used promised linkAttempted registered pathTaken");
         List<String> left = claimsOf(after(claimed, event));
 
@@ -150,7 +150,8 @@ final class KeptTest {
             linkedToEqualFile pulled                | false   | false       | false
             linkedToEqualFile pulled inodeClaimed   | true    | false       | false
             """)
-    void aFileIsPublishableOnlyForTheEntriesOfItsProof(String events, boolean put, boolean later, boolean restore) {
+    void aFileIsPublishableOnlyForTheEntriesForWhichItWasVerified(
+            String events, boolean put, boolean later, boolean restore) {
         Kept file = after(VACANT, events);
 
         assertThat(Stream.of(PUT, LATER_PUT, RESTORE).map(entry -> file.isPublishableAs(entry, SELF)))
@@ -158,7 +159,7 @@ final class KeptTest {
     }
 
     @Test
-    void aLateEventSparesWhatHasHappenedSinceItBegan() {
+    void theResultOfAnOutdatedOperationDoesNotOverwriteNewerState() {
         Kept before = after(VACANT, "arrived linkAttempted removed");
         Kept now = before.arrived(PATH, COPY, Trust.DOUBTED, false, COMMIT)
                 .linkAttempted(2)

@@ -12,7 +12,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-/** The map runs the steps of another thread inside its own methods. */
+/**
+ * Tests the cache's races without threads: hooks in the backing map run the operations of a simulated second thread.
+ */
 final class RecentPathsTest {
     private static final FilePath PATH = FilePath.of("a");
 
@@ -51,7 +53,7 @@ final class RecentPathsTest {
     }
 
     @Test
-    void aLookupThatAChangeOvertakesLeavesNoOldValue() {
+    void aLookupThatRacesWithAnUpdateDoesNotCacheTheOldValue() {
         afterGet = () -> paths.set(PATH, 1);
 
         assertThat(paths.get(PATH)).isNull();
@@ -59,7 +61,7 @@ final class RecentPathsTest {
     }
 
     @Test
-    void aLookupDuringAChangeAgreesWithTheMap() {
+    void aLookupDuringAnUpdateReturnsTheBackingMapsCurrentValue() {
         paths.set(PATH, 1);
         List<Integer> seen = new ArrayList<>();
         aroundPut = () -> seen.add(paths.get(PATH));
@@ -70,7 +72,7 @@ final class RecentPathsTest {
     }
 
     @Test
-    void pathsThatShareASlotKeepTheirOwnValues() {
+    void pathsThatShareACacheSlotKeepTheirOwnValues() {
         Map<FilePath, Integer> model = new HashMap<>();
         Random random = new Random(1);
         for (int i = 0; i < 30_000; i++) {

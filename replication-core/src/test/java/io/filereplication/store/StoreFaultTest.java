@@ -55,7 +55,7 @@ final class StoreFaultTest {
         void run(MemoryDisk disk, Store store) throws Exception;
     }
 
-    private void failEverywhere(Kind kind, Work before, Work work, Check check) throws Exception {
+    private void failAtEachStep(Kind kind, Work before, Work work, Check check) throws Exception {
         boolean failed = true;
         for (int step = 1; failed; step++) {
             fixture.manifest.clear();
@@ -70,7 +70,7 @@ final class StoreFaultTest {
             failed = left[0] <= 0;
             disk.failWhen(kind, name -> false);
             check.run(disk, store);
-            // This put makes the names in kept/ durable, from which files were renamed.
+            // This put fsyncs kept/, so that earlier renames out of that directory survive the power loss.
             put(store, "later", bytes("later")).close();
             store.close();
             disk.assertNothingOpen();
@@ -93,9 +93,9 @@ final class StoreFaultTest {
     @EnumSource(
             value = Kind.class,
             names = {"FAILED", "NO_ROOM"})
-    void aReplacementEndsWithTheNewFile(Kind kind) throws Exception {
+    void replacingAFileSucceedsOnRetryAfterADiskErrorAtAnyStep(Kind kind) throws Exception {
         FileEntry second = entry("d/a", TWO, 2);
-        failEverywhere(
+        failAtEachStep(
                 kind,
                 store -> fixture.pull(store, "d/a", ONE, 1) != null,
                 store -> {
@@ -116,13 +116,13 @@ final class StoreFaultTest {
     @EnumSource(
             value = Kind.class,
             names = {"FAILED", "NO_ROOM"})
-    void filesThatArePublishedTogetherAllArrive(Kind kind) throws Exception {
+    void publishingABatchSucceedsOnRetryAfterADiskErrorAtAnyStep(Kind kind) throws Exception {
         Map<FileEntry, byte[]> contents = new LinkedHashMap<>();
         contents.put(entry("d/a", TWO, 2), TWO);
         contents.put(entry("d/b", bytes(100, 4), 3), bytes(100, 4));
         contents.put(entry("n/e/w/c", bytes(101, 5), 4), bytes(101, 5));
         contents.put(entry("f", bytes(102, 6), 5), bytes(102, 6));
-        failEverywhere(
+        failAtEachStep(
                 kind,
                 store -> fixture.pull(store, "d/a", ONE, 1) != null,
                 store -> {
@@ -152,8 +152,8 @@ final class StoreFaultTest {
     @EnumSource(
             value = Kind.class,
             names = {"FAILED", "NO_ROOM"})
-    void aRemovedFileIsGoneAndKept(Kind kind) throws Exception {
-        failEverywhere(
+    void aRetriedRemovalUnpublishesTheFileButKeepsItsBytesAfterADiskErrorAtAnyStep(Kind kind) throws Exception {
+        failAtEachStep(
                 kind,
                 store -> fixture.pull(store, "d/a", ONE, 1) != null,
                 store -> {
@@ -174,7 +174,7 @@ final class StoreFaultTest {
     @EnumSource(
             value = Kind.class,
             names = {"FAILED", "NO_ROOM"})
-    void aForeignFileIsNeverLost(Kind kind) throws Exception {
+    void anotherProgramsFileIsPreservedDespiteADiskErrorAtAnyStepOfReplacingIt(Kind kind) throws Exception {
         boolean failed = true;
         for (int step = 1; failed; step++) {
             fixture.manifest.clear();
@@ -189,7 +189,7 @@ final class StoreFaultTest {
                 assertThat(disk.published().get(A))
                         .as("the path always has a file")
                         .isNotNull();
-                fixture.scheduler.skip(Duration.ofSeconds(10)); // a repair waits for a registration of the file
+                fixture.scheduler.skip(Duration.ofSeconds(10)); // skips the grace period before a repair
             }
             failed = left[0] <= 0;
             disk.failWhen(kind, name -> false);
@@ -205,8 +205,8 @@ final class StoreFaultTest {
     @EnumSource(
             value = Kind.class,
             names = {"FAILED", "NO_ROOM"})
-    void aPutFailsOrIsWhole(Kind kind) throws Exception {
-        failEverywhere(
+    void aRetriedPutStoresTheCompleteFileAfterADiskErrorAtAnyStep(Kind kind) throws Exception {
+        failAtEachStep(
                 kind,
                 store -> true,
                 store -> {
@@ -225,9 +225,12 @@ final class StoreFaultTest {
         return store;
     }
 
-    /** A power loss has undone a rename. The journal must list the old file as ours until a start has repeated the rename. */
+    /**
+     * A power loss has undone the rename of a new version. Until a start succeeds in repeating it, the old file must
+     * not be mistaken for another program's.
+     */
     @Test
-    void aStartThatFailsIsDoneAgainByTheNext() throws Exception {
+    void crashRecoverySucceedsOnRetryAfterADiskErrorAtAnyStep() throws Exception {
         FileEntry second = entry("d/a", TWO, 2);
         boolean failed = true;
         for (int step = 1; failed; step++) {
@@ -241,10 +244,10 @@ final class StoreFaultTest {
             MemoryDisk left = disk.losePower();
             assertThat(left.bytes("d/a")).isEqualTo(ONE);
 
-            int[] until = {step};
-            left.failWhen(Kind.FAILED, name -> --until[0] == 0);
-            Store next = startAtLast(left);
-            failed = until[0] <= 0;
+            int[] stepsUntilFailure = {step};
+            left.failWhen(Kind.FAILED, name -> --stepsUntilFailure[0] == 0);
+            Store next = startWithRetries(left);
+            failed = stepsUntilFailure[0] <= 0;
             left.failWhen(Kind.FAILED, name -> false);
             assertThat(publish(next, second, TWO).result()).isIn(Result.PUBLISHED, Result.ALREADY_HERE);
             assertThat(left.bytes("d/a")).as("step %d", step).isEqualTo(TWO);
@@ -253,7 +256,7 @@ final class StoreFaultTest {
         }
     }
 
-    private Store startAtLast(MemoryDisk disk) {
+    private Store startWithRetries(MemoryDisk disk) {
         while (true) {
             try {
                 return fixture.start(disk);
@@ -263,9 +266,12 @@ final class StoreFaultTest {
         }
     }
 
-    /** The file has another inode since the move, and cannot be hashed. */
+    /**
+     * After a move to another disk, each file has a new inode and must be hashed before its removal. One of them cannot
+     * be read.
+     */
     @Test
-    void aFileThatCannotBeReadKeepsNoOtherFromBeingRemoved() throws Exception {
+    void anUnreadableFileDoesNotPreventTheRemovalOfOtherFiles() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         fixture.pull(store, "d/a", ONE, 1);
@@ -286,7 +292,10 @@ final class StoreFaultTest {
         next.close();
     }
 
-    /** Bytes after a failed fsync can still be read. The next attempt would publish them, as 8 MiB of zeros. */
+    /**
+     * After a failed fsync, the bytes are still readable from the page cache. A retry that reused them would publish a
+     * file that is not on the disk.
+     */
     @Test
     void bytesWhoseFsyncFailedAreDeleted() throws Exception {
         MemoryDisk disk = new MemoryDisk();
@@ -333,7 +342,7 @@ final class StoreFaultTest {
 
     /** A large file is synced while it arrives. The last fsync does not report again that an earlier one failed. */
     @Test
-    void aLargeFileWhoseEarlyFsyncFailedIsNeitherKeptNorPut() throws Exception {
+    void aFailedBackgroundFsyncFailsTheDownloadOrPutOfALargeFile() throws Exception {
         byte[] large = new byte[33 << 20];
         large[7] = 1;
         MemoryDisk disk = new MemoryDisk();
@@ -358,11 +367,11 @@ final class StoreFaultTest {
 
     /** A user has placed the file at its path to register it there, so the store must not delete it. */
     @Test
-    void aPlacedFileWhoseFsyncFailedIsCopied() throws Exception {
+    void aFileRegisteredInPlaceIsCopiedIfItsFsyncHasFailed() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         FileEntry entry = entry("a", ONE, 1, SELF);
-        whoseFsyncFails(disk, () -> store.keepPlaced(entry.path()));
+        placeFileAndFailItsFsync(disk, () -> store.keepPlaced(entry.path()));
         try (PendingFile copy = store.keepPlaced(entry.path())) {
             assertThat(copy.sha256()).isEqualTo(entry.sha256());
             fixture.manifest.register(entry);
@@ -370,9 +379,9 @@ final class StoreFaultTest {
         assertTheCopyIsPublished(disk, store, entry);
     }
 
-    /** Files that share a directory share its fsync, and its failure. */
+    /** The files of one directory share one directory fsync, so its failure fails all of them, and no others. */
     @Test
-    void whatIsKeptOfManyPlacedFilesSurvivesAPowerLoss() throws Exception {
+    void aFailedDirectoryFsyncFailsOnlyThatDirectorysInPlaceRegistrationsAndTheRestAreDurable() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         for (String directory : List.of("d", "d/bad", "e")) {
@@ -390,32 +399,32 @@ final class StoreFaultTest {
 
         List<Placed> placed = store.keepPlaced(paths);
 
-        List<FilePath> whole = placed.stream()
+        List<FilePath> keptPaths = placed.stream()
                 .filter(each -> each.failure() == null)
                 .map(each -> Objects.requireNonNull(each.file()).path())
                 .toList();
-        assertThat(whole).extracting(FilePath::value).containsExactly("a", "d/a", "d/b", "e/a");
+        assertThat(keptPaths).extracting(FilePath::value).containsExactly("a", "d/a", "d/b", "e/a");
         MemoryDisk left = disk.losePower();
-        assertThat(left.publishedPaths()).containsAll(whole);
-        assertThat(left.list(Names.KEPT)).hasSize(whole.size());
-        for (FilePath path : whole) {
+        assertThat(left.publishedPaths()).containsAll(keptPaths);
+        assertThat(left.list(Names.KEPT)).hasSize(keptPaths.size());
+        for (FilePath path : keptPaths) {
             assertThat(left.bytes(path.value())).isEqualTo(ONE);
         }
     }
 
     /** The file is registered, but no journal lists it. This copy may be the only one in the cluster. */
     @Test
-    void aFoundFileWhoseFsyncFailedIsCopied() throws Exception {
+    void aFileMissingFromTheJournalIsReplacedByACopyIfItsFsyncHasFailed() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         FileEntry entry = entry("a", ONE, 1);
         fixture.manifest.register(entry);
-        whoseFsyncFails(disk, () -> store.verify(entry, 0));
+        placeFileAndFailItsFsync(disk, () -> store.verify(entry, 0));
         assertThat(store.verify(entry, 0)).isEqualTo(Presence.ABSENT);
         assertTheCopyIsPublished(disk, store, entry);
     }
 
-    private static void whoseFsyncFails(MemoryDisk disk, ThrowingCallable use) throws StorageException {
+    private static void placeFileAndFailItsFsync(MemoryDisk disk, ThrowingCallable use) throws StorageException {
         try (Disk.Writer file = disk.write("a")) {
             file.write(ByteBuffer.wrap(ONE), 0);
         }
@@ -438,7 +447,7 @@ final class StoreFaultTest {
 
     /** The journal record reached the disk although its fsync failed, and the process ignored the record. */
     @Test
-    void aStartRecognisesTheFileThatASwitchWasToReplace() throws Exception {
+    void afterAFailedJournalFsyncAndARestartTheOldVersionIsNotMistakenForAnotherProgramsFile() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         fixture.pull(store, "d/a", ONE, 1);
@@ -461,7 +470,7 @@ final class StoreFaultTest {
 
     /** A published file is corrupt, and the power failed while a good copy replaced it. */
     @Test
-    void aStartKeepsTheWholeCopyAndNotTheRottenFile() throws Exception {
+    void startupCompletesTheRepairOfACorruptFileAfterAPowerLoss() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         FileEntry entry = fixture.pull(store, "d/a", ONE, 1);
@@ -480,7 +489,7 @@ final class StoreFaultTest {
 
     /** A second {@code sync()} must not make a failed put succeed. */
     @Test
-    void aPutWhoseFsyncFailedHasFailed() throws Exception {
+    void aPutWhoseFsyncFailedAlsoFailsOnASecondSync() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         try (PutFile put = store.beginPut(A, 0)) {

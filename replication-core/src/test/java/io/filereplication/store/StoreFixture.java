@@ -28,7 +28,7 @@ import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 
-/** Shared by the tests of the store: a manifest, a clock that stands still, entries and their bytes. */
+/** Shared by the tests of the store: a manifest, a manual clock, entries and their bytes. */
 public final class StoreFixture {
     static final GroupId GROUP = GroupId.of("11111111-2222-3333-4444-555555555555");
     static final NodeId SELF = NodeId.of("self");
@@ -49,7 +49,7 @@ public final class StoreFixture {
             return super.round();
         }
     };
-    final ManualScheduler scheduler = stillTime();
+    final ManualScheduler scheduler = manualScheduler();
     Instant now = Instant.parse("2026-11-22T10:00:00Z");
     /** True if this node wants files of other nodes. */
     boolean wantsAll = true;
@@ -61,7 +61,9 @@ public final class StoreFixture {
     /** The files of unfinished changes. */
     final List<FileEntry> awaited = new ArrayList<>();
 
-    /** The files for which the store has requested a hash. No puller takes them. */
+    /**
+     * The files whose verification the store has requested. They are only recorded, because these tests have no puller.
+     */
     final List<FileEntry> toVerify = new CopyOnWriteArrayList<>();
 
     Store open(Disk disk) throws StorageException {
@@ -141,7 +143,7 @@ public final class StoreFixture {
         return entry(path, content, index, OTHER);
     }
 
-    /** Receives the bytes unless the store has them. */
+    /** Simulates the download of {@code content}, unless the store already has the bytes. */
     public static Whole receive(LocalFiles files, FileEntry entry, byte[] content) throws StorageException {
         PartialFile file = files.receive(entry);
         PrefixDigests known = file.digests();
@@ -217,8 +219,8 @@ public final class StoreFixture {
         }
     }
 
-    /** Tasks run at once, and timers only if a test fires them. */
-    private static ManualScheduler stillTime() {
+    /** Returns a scheduler that runs tasks immediately, and fires timers only when a test tells it to. */
+    private static ManualScheduler manualScheduler() {
         ManualScheduler scheduler = new ManualScheduler();
         scheduler.executeWith(Runnable::run);
         scheduler.whileAsleep(scheduler::skip);

@@ -19,13 +19,13 @@ import java.util.zip.CRC32C;
 
 /** Reads arbitrary bytes as a journal and as prefix digests. */
 public final class StoreFuzz {
-    private static final int DIGESTS_AT = 20;
+    private static final int DIGESTS_OFFSET = 20;
 
     private StoreFuzz() {}
 
     /**
-     * Reads the input as a whole journal, which is opened or refused with a {@link StorageException}. Then reads the input as one record
-     * with a valid checksum: a record that can be parsed has exactly one encoding.
+     * Reads the input as a whole journal, which is opened or rejected with a {@link StorageException}. Then reads the
+     * input as one record with a valid checksum: a record that can be parsed has exactly one encoding.
      */
     public static void journal(byte[] input) throws StorageException {
         MemoryDisk disk = new MemoryDisk();
@@ -39,16 +39,16 @@ public final class StoreFuzz {
         }
         disk.assertNothingOpen();
 
-        byte[] understood;
+        byte[] reencoded;
         try {
-            understood = JournalRecord.parse(ByteBuffer.wrap(input), new RecordCodec.Origins())
+            reencoded = JournalRecord.parse(ByteBuffer.wrap(input), new RecordCodec.Origins())
                     .toBytes();
         } catch (RuntimeException e) {
-            // The parser may refuse any input.
+            // The parser may reject any input.
             return;
         }
-        JournalRecord again = JournalRecord.parse(ByteBuffer.wrap(understood), new RecordCodec.Origins());
-        assertThat(again.toBytes()).isEqualTo(understood);
+        JournalRecord again = JournalRecord.parse(ByteBuffer.wrap(reencoded), new RecordCodec.Origins());
+        assertThat(again.toBytes()).isEqualTo(reencoded);
     }
 
     /**
@@ -56,8 +56,8 @@ public final class StoreFuzz {
      * the digests of the requested file.
      */
     public static void digests(byte[] input) throws StorageException {
-        int chunks = Math.max(2, (input.length - DIGESTS_AT + Sha256.BYTES - 1) / Sha256.BYTES);
-        byte[] file = Arrays.copyOf(input, DIGESTS_AT + chunks * Sha256.BYTES + Integer.BYTES);
+        int chunks = Math.max(2, (input.length - DIGESTS_OFFSET + Sha256.BYTES - 1) / Sha256.BYTES);
+        byte[] file = Arrays.copyOf(input, DIGESTS_OFFSET + chunks * Sha256.BYTES + Integer.BYTES);
         int end = file.length - Integer.BYTES;
         findDigests(file, chunks);
         CRC32C crc = new CRC32C();
@@ -67,7 +67,7 @@ public final class StoreFuzz {
     }
 
     private static void findDigests(byte[] file, int chunks) throws StorageException {
-        byte[] digests = Arrays.copyOfRange(file, DIGESTS_AT, file.length - Integer.BYTES);
+        byte[] digests = Arrays.copyOfRange(file, DIGESTS_OFFSET, file.length - Integer.BYTES);
         Sha256 whole = Sha256.of(Arrays.copyOfRange(digests, digests.length - Sha256.BYTES, digests.length));
         MemoryDisk disk = new MemoryDisk();
         disk.makeDirectory(Names.OWN);

@@ -63,20 +63,20 @@ final class StoreStartTest {
     }
 
     @Test
-    void looksAtNoPublishedFile() throws Exception {
+    void startupNeitherStatsNorReadsPublishedFiles() throws Exception {
         StoreFixture fixture = new StoreFixture();
         write(fixture);
         CountingDisk disk = new CountingDisk(LocalDisk.open(root));
 
-        long began = System.nanoTime();
+        long startNanos = System.nanoTime();
         long cpuBefore = ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime();
         try (Store store = fixture.open(disk)) {
-            long took = System.nanoTime() - began;
+            long elapsedNanos = System.nanoTime() - startNanos;
             long cpu = ManagementFactory.getThreadMXBean().getCurrentThreadCpuTime() - cpuBefore;
             System.out.printf(
                     "start with %,d files: %d ms, %d ms of processor%n",
                     FILES,
-                    Duration.ofNanos(took).toMillis(),
+                    Duration.ofNanos(elapsedNanos).toMillis(),
                     Duration.ofNanos(cpu).toMillis());
 
             assertThat(disk.count("stat")).isZero();

@@ -49,7 +49,7 @@ final class StoreThreadsTest {
         assertThat(threads.awaitTermination(10, TimeUnit.SECONDS)).isTrue();
     }
 
-    private void all(Task task) throws Exception {
+    private void runOnAllThreads(Task task) throws Exception {
         List<Callable<Void>> work = new ArrayList<>();
         for (int thread = 0; thread < THREADS; thread++) {
             int number = thread;
@@ -67,7 +67,10 @@ final class StoreThreadsTest {
         void run(int thread) throws Exception;
     }
 
-    /** Publishes, puts and deletes files of this thread until the disk is gone. All threads share the directories. */
+    /**
+     * Publishes, puts and deletes files of this thread until it is done or the simulated machine crashes. All threads
+     * share the directories.
+     */
     private void work(Store store, int thread, Queue<FileEntry> published)
             throws StorageException, InterruptedException {
         try {
@@ -100,12 +103,12 @@ final class StoreThreadsTest {
     /** A file is durable before the store reports it as published, with any number of threads. */
     @ParameterizedTest
     @ValueSource(longs = {40, 150, 333, 700, 100_000})
-    void whatAnyThreadPublishedSurvivesTheLossOfPower(long step) throws Exception {
+    void filesPublishedByConcurrentThreadsSurviveAPowerLoss(long step) throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         disk.crashAtStep(step);
         Queue<FileEntry> published = new ConcurrentLinkedQueue<>();
-        all(thread -> work(store, thread, published));
+        runOnAllThreads(thread -> work(store, thread, published));
 
         Store next = fixture.open(disk.losePower());
         for (FileEntry entry : published) {
@@ -115,10 +118,10 @@ final class StoreThreadsTest {
     }
 
     @Test
-    void manyThreadsUseARealDisk(@TempDir Path root) throws Exception {
+    void filesPublishedConcurrentlyOnARealDiskSurviveARestart(@TempDir Path root) throws Exception {
         Store store = fixture.start(LocalDisk.open(root));
         Queue<FileEntry> published = new ConcurrentLinkedQueue<>();
-        all(thread -> work(store, thread, published));
+        runOnAllThreads(thread -> work(store, thread, published));
         store.close();
 
         Store next = fixture.start(LocalDisk.open(root));
@@ -133,7 +136,7 @@ final class StoreThreadsTest {
 
     /** Closing the node interrupts its threads. The bytes are kept for the next start. */
     @Test
-    void anInterruptedThreadPublishesNothingAndLosesNothing() throws Exception {
+    void anInterruptedPublishChangesNoPathAndCanBeRetried() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         Store store = fixture.start(disk);
         FileEntry entry = entry("a", bytes(10, 1), 1);

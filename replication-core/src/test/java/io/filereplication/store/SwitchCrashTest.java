@@ -29,24 +29,25 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * The process is killed, or the power fails, after each step of a switch, of the repair at the next start, and of a new journal.
- * A second crash follows at each later step. After each crash, every path has the file that the journal lists, no deleted file is back, and
- * no promised or foreign file is lost.
+ * The process is killed, or the power fails, after each step of a switch, of the recovery at the next start, and of a
+ * journal compaction. A second crash follows at each later step. After each crash, every path has the file that the
+ * journal lists, no deleted file is back, and no promised or foreign file is lost.
  */
 @Tag("slow")
 final class SwitchCrashTest {
     /** Number of consecutive crashes. */
     private static final int CRASHES = 2;
-    /** One of this many disks after the last crash is tried. */
+    /** Sampling rate: only one in this many disk states after the final crash is checked. */
     private static final int ONE_IN = Integer.getInteger("crashes.one-in", 20);
 
     /**
-     * Old files and then switches, each as a map from path to content. An empty content deletes the path. Content that begins with
-     * {@code foreign} belongs to another program. Content that begins with {@code put} is kept before the switch.
+     * A scenario: the initial files and a sequence of switches, each as a map from path to content. An empty content
+     * deletes the path. Content that begins with {@code foreign} belongs to another program. Content that begins with
+     * {@code put} is kept before the switch.
      */
-    private record Scene(
-            String name, Map<String, String> old, List<Map<String, String>> switches, Consumer<MemoryDisk> quirk) {
-        Scene(String name, Map<String, String> old, List<Map<String, String>> switches) {
+    private record Scenario(
+            String name, Map<String, String> old, List<Map<String, String>> switches, Consumer<MemoryDisk> diskSetup) {
+        Scenario(String name, Map<String, String> old, List<Map<String, String>> switches) {
             this(name, old, switches, disk -> {});
         }
 
@@ -64,71 +65,75 @@ final class SwitchCrashTest {
         return map;
     }
 
-    static Stream<Scene> scenes() {
+    static Stream<Scenario> scenarios() {
         return Stream.of(
-                new Scene("foreign file at the path", of("f", "foreign f"), List.of(of("f", "new f"), of("f", ""))),
-                new Scene("foreign file above the path", of("h", "foreign h"), List.of(of("h/x", "new x"))),
-                new Scene("foreign file below the path", of("i/z", "foreign z"), List.of(of("i", "new i"))),
-                new Scene("directory becomes file", of("g/x", "old x"), List.of(of("g/x", "", "g", "put g"))),
-                new Scene("file becomes directory", of("e", "old e"), List.of(of("e", "", "e/x", "new x"))),
-                new Scene("new directory", of(), List.of(of("n/x", "put x"), of("n/y", "new y"))),
-                new Scene("remove, new file", of("b", "old b"), List.of(of("b", "", "c", "put c"), of("b", "new b"))),
-                new Scene(
+                new Scenario("foreign file at the path", of("f", "foreign f"), List.of(of("f", "new f"), of("f", ""))),
+                new Scenario("foreign file above the path", of("h", "foreign h"), List.of(of("h/x", "new x"))),
+                new Scenario("foreign file below the path", of("i/z", "foreign z"), List.of(of("i", "new i"))),
+                new Scenario("directory becomes file", of("g/x", "old x"), List.of(of("g/x", "", "g", "put g"))),
+                new Scenario("file becomes directory", of("e", "old e"), List.of(of("e", "", "e/x", "new x"))),
+                new Scenario("new directory", of(), List.of(of("n/x", "put x"), of("n/y", "new y"))),
+                new Scenario(
+                        "remove, new file", of("b", "old b"), List.of(of("b", "", "c", "put c"), of("b", "new b"))),
+                new Scenario(
                         "replace, remove",
                         of("a", "old a", "b", "old b"),
                         List.of(of("a", "new a", "b", ""), of("a", "put a"))),
-                new Scene(
+                new Scenario(
                         "the same file again",
                         of("a", "old a"),
                         List.of(of("a", ""), of("a", "old a"), of("a", "new a"))),
-                new Scene(
+                new Scenario(
                         "replace, remove, no links",
                         of("a", "old a"),
                         List.of(of("a", "new a"), of("a", "")),
                         MemoryDisk::refuseLinks),
-                new Scene(
+                new Scenario(
                         "foreign file, no links",
                         of("f", "foreign f"),
                         List.of(of("f", "new f")),
                         MemoryDisk::refuseLinks),
-                new Scene("replace twice", of("a", "old a"), List.of(of("a", "new a"), of("a", "new a2"))));
+                new Scenario("replace twice", of("a", "old a"), List.of(of("a", "new a"), of("a", "new a2"))));
     }
 
     @ParameterizedTest
-    @MethodSource("scenes")
-    void everyCrashLeavesWhatTheJournalSays(Scene scene) throws StorageException {
+    @MethodSource("scenarios")
+    void publishedFilesMatchTheJournalAfterACrashAtAnyStep(Scenario scenario) throws StorageException {
         for (Loss loss : Loss.values()) {
-            Exploration exploration = new Exploration(scene, loss);
+            Exploration exploration = new Exploration(scenario, loss);
             exploration.run();
             assertThat(exploration.faults).as(loss.toString()).isEmpty();
             assertThat(exploration.crashes).hasSizeGreaterThan(20);
         }
     }
 
-    static Stream<Scene> scenesOfTwins() {
+    static Stream<Scenario> scenariosOfTwins() {
         return Stream.of(
-                new Scene(
+                new Scenario(
                         "file, and back",
                         of("a", "old a"),
                         List.of(of("a", "", "A", "put A"), of("A", "", "a", "new a")),
                         MemoryDisk::ignoreCase),
-                new Scene(
+                new Scenario(
                         "directory",
                         of("d/x", "old x"),
                         List.of(of("d/x", "", "D/x", "put x")),
                         MemoryDisk::ignoreCase),
-                new Scene(
+                new Scenario(
                         "file becomes directory",
                         of("e", "old e"),
                         List.of(of("e", "", "E/x", "new x")),
                         MemoryDisk::ignoreCase));
     }
 
-    /** Only in order, because the fake could otherwise bring both spellings back. */
+    /**
+     * Simulates only power losses that preserve the order of operations. With reordering, the fake disk could end up
+     * with both {@code a} and {@code A}, which a case-insensitive disk cannot.
+     */
     @ParameterizedTest
-    @MethodSource("scenesOfTwins")
-    void everyCrashOfAChangeOfCaseLeavesWhatTheJournalSays(Scene scene) throws StorageException {
-        Exploration exploration = new Exploration(scene, Loss.IN_ORDER);
+    @MethodSource("scenariosOfTwins")
+    void publishedFilesMatchTheJournalAfterACrashDuringACaseOnlyRename(Scenario scenario) throws StorageException {
+        Exploration exploration = new Exploration(scenario, Loss.IN_ORDER);
         exploration.run();
         assertThat(exploration.faults).isEmpty();
         assertThat(exploration.crashes).hasSizeGreaterThan(20);
@@ -138,42 +143,45 @@ final class SwitchCrashTest {
     private record Crash(MemoryDisk disk, Set<String> promised, int depth) {}
 
     private static final class Exploration implements MemoryDisk.Watcher {
-        private final Scene scene;
+        private final Scenario scenario;
         private final Loss loss;
         private final Set<String> crashes = new HashSet<>();
-        private final Deque<Crash> left = new ArrayDeque<>();
+        private final Deque<Crash> unexplored = new ArrayDeque<>();
         private final Set<String> faults = new TreeSet<>();
         private Set<String> promised = new TreeSet<>();
         /** Number of crashes before the current process. */
         private int depth = -1;
 
-        Exploration(Scene scene, Loss loss) {
-            this.scene = scene;
+        Exploration(Scenario scenario, Loss loss) {
+            this.scenario = scenario;
             this.loss = loss;
         }
 
         void run() throws StorageException {
-            found(firstDisk());
-            while (!left.isEmpty() && faults.isEmpty()) {
-                Crash crash = left.remove();
+            addCrashState(firstDisk());
+            while (!unexplored.isEmpty() && faults.isEmpty()) {
+                Crash crash = unexplored.remove();
                 depth = crash.depth();
-                if (depth == CRASHES && left.size() % ONE_IN != 0) {
+                if (depth == CRASHES && unexplored.size() % ONE_IN != 0) {
                     continue;
                 }
-                for (boolean renews : new boolean[] {false, true}) {
+                for (boolean compactsJournal : new boolean[] {false, true}) {
                     promised = new TreeSet<>(crash.promised());
-                    live(crash.disk().now(), renews);
+                    runProcess(crash.disk().now(), compactsJournal);
                 }
             }
         }
 
-        /** Publishes the old files, keeps the puts, and makes all of them durable. */
+        /**
+         * Builds the initial disk: publishes the old files, stores the files of the puts in {@code kept/}, and makes
+         * everything durable.
+         */
         private MemoryDisk firstDisk() throws StorageException {
             MemoryDisk disk = new MemoryDisk();
-            scene.quirk().accept(disk);
+            scenario.diskSetup().accept(disk);
             StoreFixture fixture = new StoreFixture();
             Store store = fixture.start(disk);
-            for (Map.Entry<String, String> file : scene.old().entrySet()) {
+            for (Map.Entry<String, String> file : scenario.old().entrySet()) {
                 promised.add(file.getValue());
                 if (file.getValue().startsWith("foreign")) {
                     disk.place(FilePath.of(file.getKey()), bytes(file.getValue()));
@@ -182,7 +190,7 @@ final class SwitchCrashTest {
                 }
             }
             fixture.manifest.applyUpTo(1);
-            for (Map<String, String> change : scene.switches()) {
+            for (Map<String, String> change : scenario.switches()) {
                 for (Map.Entry<String, String> file : change.entrySet()) {
                     if (file.getValue().startsWith("put")) {
                         promised.add(file.getValue());
@@ -194,26 +202,27 @@ final class SwitchCrashTest {
             return disk.kill().settle();
         }
 
-        private void found(MemoryDisk disk) {
+        private void addCrashState(MemoryDisk disk) {
             if (crashes.add(disk.fingerprint() + promised)) {
-                left.add(new Crash(disk, Set.copyOf(promised), depth + 1));
+                unexplored.add(new Crash(disk, Set.copyOf(promised), depth + 1));
             }
         }
 
         @Override
         public void changed(MemoryDisk disk) {
-            found(disk.now());
+            addCrashState(disk.now());
         }
 
         @Override
         public void syncs(MemoryDisk disk) {
-            disk.powerLosses(loss).forEach(this::found);
+            disk.powerLosses(loss).forEach(this::addCrashState);
         }
 
         /**
-         * Runs one process: it starts and makes the remaining switches. If {@code renews}, it begins a new journal after the first of them.
+         * Simulates one process, which opens the store and runs the remaining switches. If {@code compactsJournal} is true, it
+         * compacts the journal after the first of them.
          */
-        private void live(MemoryDisk disk, boolean renews) throws StorageException {
+        private void runProcess(MemoryDisk disk, boolean compactsJournal) throws StorageException {
             boolean crashesAgain = depth < CRASHES;
             if (crashesAgain) {
                 disk.watch(this);
@@ -222,18 +231,19 @@ final class SwitchCrashTest {
             Store store = fixture.open(disk);
             int done = (int) Math.max(0, store.parts.journal().appliedIndex() - 1);
             check(disk, store, done, "the start");
-            // From now on, this node can promise its kept files to others.
+            // After the start, the node could promise any of these files to a peer, so later crashes must not lose
+            // them.
             promised.addAll(contents(disk, false));
             registerUpTo(done, fixture);
             store.opened();
-            for (int next = done; next <= scene.switches().size() && faults.isEmpty(); next++) {
-                if (renews && next == done + 1) {
+            for (int next = done; next <= scenario.switches().size() && faults.isEmpty(); next++) {
+                if (compactsJournal && next == done + 1) {
                     store.collect();
                     promised.retainAll(contents(disk, true));
                     store.parts.journal().renew();
                     check(disk, store, next, "a new journal");
                 }
-                if (next < scene.switches().size()) {
+                if (next < scenario.switches().size()) {
                     makeSwitch(next, fixture, store);
                     check(disk, store, next + 1, "switch " + next);
                 }
@@ -244,12 +254,12 @@ final class SwitchCrashTest {
         }
 
         private void registerUpTo(int done, StoreFixture fixture) {
-            Map<String, String> registered = new LinkedHashMap<>(scene.old());
+            Map<String, String> registered = new LinkedHashMap<>(scenario.old());
             registered.values().removeIf(content -> content.startsWith("foreign"));
             Map<String, Integer> since = new LinkedHashMap<>();
             for (int i = 0; i < done; i++) {
                 int index = i + 2;
-                scene.switches().get(i).forEach((path, content) -> {
+                scenario.switches().get(i).forEach((path, content) -> {
                     registered.put(path, content);
                     since.put(path, index);
                 });
@@ -267,7 +277,8 @@ final class SwitchCrashTest {
             registerUpTo(number + 1, fixture);
             List<LocalFiles.Whole> files = new ArrayList<>();
             List<FilePath> removed = new ArrayList<>();
-            for (Map.Entry<String, String> change : scene.switches().get(number).entrySet()) {
+            for (Map.Entry<String, String> change :
+                    scenario.switches().get(number).entrySet()) {
                 if (change.getValue().isEmpty()) {
                     removed.add(FilePath.of(change.getKey()));
                 } else {
@@ -303,10 +314,10 @@ final class SwitchCrashTest {
                 faults.add(when + ": a record is lost");
             }
             for (PublishedFile file : store.page(null, 100)) {
-                byte[] there = files.get(file.path());
-                if (there == null) {
+                byte[] contentOnDisk = files.get(file.path());
+                if (contentOnDisk == null) {
                     faults.add(when + ": " + file.path() + " is empty");
-                } else if (!StoreFixture.digests(there)
+                } else if (!StoreFixture.digests(contentOnDisk)
                         .whole()
                         .equals(file.entry().sha256())) {
                     faults.add(when + ": " + file.path() + " has a wrong file");

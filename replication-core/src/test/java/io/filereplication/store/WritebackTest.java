@@ -36,7 +36,7 @@ final class WritebackTest {
         return new Writeback(disk, scheduler, SYNC_BYTES);
     }
 
-    /** Reads what is there, like a fetch that continues, and writes the rest. Background work runs after each piece. */
+    /** Reads the existing bytes and writes the rest, like a resumed fetch. Background tasks run after each piece. */
     private void write(Disk.Writer file) throws StorageException {
         ByteBuffer piece = ByteBuffer.allocate(PIECE);
         for (long at = 0; at < file.length(); at += piece.position()) {
@@ -59,7 +59,7 @@ final class WritebackTest {
     }
 
     @Test
-    void mostOfALargeFileIsDurableBeforeItsEnd() throws Exception {
+    void aLargeFileIsFsyncedPeriodicallyWhileItIsWritten() throws Exception {
         MemoryDisk disk = newDisk();
         try (Disk.Writer file = writeback(disk).write(NAME)) {
             write(file);
@@ -67,33 +67,34 @@ final class WritebackTest {
         assertThat(syncs(disk)).isEqualTo(CONTENT.length / SYNC_BYTES + 1);
     }
 
-    /** How the process goes on after a failure. */
+    /** The ways in which a write attempt ends after a disk error. */
     private enum End {
         CLOSED,
         KILLED,
-        /** The disk also refuses to delete the file. */
-        STAYS
+        /** The writer is closed, but deleting the file fails too. */
+        DELETE_FAILS
     }
 
     /** Each step fails in turn. The operating system reports a failed fsync only once. */
     @ParameterizedTest
     @EnumSource(End.class)
-    void afterAnyFailureTheNextAttemptIsDurable(End end) throws Exception {
+    void aRetriedWriteIsDurableAfterADiskErrorAtAnyStep(End end) throws Exception {
         boolean hasFailed = true;
         for (int step = 1; hasFailed; step++) {
             MemoryDisk disk = newDisk();
             Writeback writeback = writeback(disk);
-            int[] left = {step};
+            int[] stepsUntilFailure = {step};
             disk.failWhen(
                     Kind.FAILED,
-                    what -> --left[0] == 0 || (left[0] < 0 && end == End.STAYS && what.startsWith("delete")));
+                    operation -> --stepsUntilFailure[0] == 0
+                            || (stepsUntilFailure[0] < 0 && end == End.DELETE_FAILS && operation.startsWith("delete")));
             Disk.Writer file = null;
             try {
                 file = writeback.write(NAME);
                 write(file);
                 hasFailed = false;
             } catch (StorageException e) {
-                assertThat(left[0]).isLessThanOrEqualTo(0);
+                assertThat(stepsUntilFailure[0]).isLessThanOrEqualTo(0);
             }
             if (hasFailed && end == End.KILLED) {
                 disk = disk.kill();
@@ -101,7 +102,7 @@ final class WritebackTest {
             } else if (file != null) {
                 file.close();
             }
-            disk.failWhen(Kind.FAILED, what -> false);
+            disk.failWhen(Kind.FAILED, operation -> false);
             if (hasFailed) {
                 try (Disk.Writer again = writeback.write(NAME)) {
                     write(again);
@@ -113,9 +114,9 @@ final class WritebackTest {
         }
     }
 
-    /** The name belongs to another file by now. */
+    /** By the time the background fsync runs, a different file may have the same name. */
     @Test
-    void aBackgroundSyncThatComesTooLateDoesNothing() throws Exception {
+    void aBackgroundFsyncIsSkippedAfterTheFinalFsync() throws Exception {
         MemoryDisk disk = newDisk();
         Writeback writeback = writeback(disk);
         Disk.Writer file = writeback.write(NAME);
@@ -126,9 +127,9 @@ final class WritebackTest {
         assertThat(syncs(disk)).isEqualTo(1);
     }
 
-    /** Each file would otherwise take a thread from the transfers. */
+    /** Otherwise each file's background fsync would occupy a worker thread that the transfers need. */
     @Test
-    void oneFileIsSyncedAtATime() throws Exception {
+    void onlyOneBackgroundFsyncIsScheduledAtATime() throws Exception {
         MemoryDisk disk = newDisk();
         Writeback writeback = writeback(disk);
         List<Disk.Writer> files = List.of(writeback.write(NAME), writeback.write(Names.inPartial("put-2")));
@@ -142,9 +143,9 @@ final class WritebackTest {
         files.forEach(Disk.Writer::close);
     }
 
-    /** A full queue must not end the early syncs for ever. */
+    /** A temporarily full task queue must not disable background fsyncs permanently. */
     @Test
-    void aRefusedBackgroundSyncIsRequestedAgain() throws Exception {
+    void aBackgroundFsyncThatTheSchedulerRejectsIsRequestedAgain() throws Exception {
         MemoryDisk disk = newDisk();
         scheduler.refuseAfter(0);
         try (Disk.Writer file = writeback(disk).write(NAME)) {
