@@ -27,14 +27,16 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files in {@code kept/}: complete and durable, and perhaps needed by a log entry. This class owns the {@link Kept} record of each name.
+ * The files in {@code kept/}: complete and durable, and perhaps needed by a log entry. This class owns the {@link Kept}
+ * record of each name.
  *
- * <p><b>A claimed name never moves.</b> If a put or a promise relies on a name, its path gets a hard link, and the name stays until the
- * {@link Collector} finds no claim. Otherwise a program that replaces the published file would take the bytes from that put. A file of
- * the same content may take the place of a name's file, in one rename.
+ * <p><b>A claimed name never moves.</b> If a put or a promise relies on a name, its path gets a hard link, and the name
+ * stays until the {@link Collector} finds no claim. Otherwise a program that replaces the published file would take the
+ * bytes from that put. A kept file may still be replaced atomically by another file with the same content.
  *
- * <p>Thread-safe. A record is replaced atomically and without waiting, so the thread that applies the log may change claims. A lock is held
- * while a name changes on the disk, so that no file is deleted when another thread begins to use it. The locks are striped by name.
+ * <p>Thread-safe. A record is replaced atomically and without waiting, so the thread that applies the log may change
+ * claims. A lock is held while a name changes on the disk, so that no file is deleted when another thread begins to use
+ * it. The locks are striped by name.
  */
 final class KeptFiles {
     /** Number of lock stripes, enough that threads with different files rarely contend. */
@@ -44,10 +46,16 @@ final class KeptFiles {
     private final PartialNames partials;
     private final List<Lock> locks;
     private final Map<String, Kept> records = new ConcurrentHashMap<>();
-    /** The names of the files above 1 MiB. Names of one content are neighbours, because they begin with its digest. */
+    /**
+     * The sorted names of the files above 1 MiB. Each name starts with the digest, so files with equal content are
+     * adjacent.
+     */
     private final NavigableSet<String> large = new ConcurrentSkipListSet<>();
 
-    /** Number of changes of names in {@code kept/}. */
+    /**
+     * Counts the files added to or replaced in {@code kept/}, so that a redundant fsync of the directory can be
+     * skipped.
+     */
     private final AtomicLong changes = new AtomicLong();
 
     private final AtomicLong synced = new AtomicLong();
@@ -71,7 +79,7 @@ final class KeptFiles {
 
     @FunctionalInterface
     private interface Step<T, E extends Exception> {
-        /** {@code file} is null if the name has none. */
+        /** Runs while the name is locked. {@code file} is null if no kept file has that name. */
         T run(@Nullable Kept file) throws E;
     }
 
@@ -85,7 +93,7 @@ final class KeptFiles {
         }
     }
 
-    // Records.
+    // The in-memory record of each kept file.
 
     /** See {@link LocalFiles#watchKept}. */
     void watch(Consumer<FilePath> next) {
@@ -97,7 +105,7 @@ final class KeptFiles {
         return update(name, change, watcher);
     }
 
-    private Kept update(String name, UnaryOperator<Kept> change, Consumer<FilePath> told) {
+    private Kept update(String name, UnaryOperator<Kept> change, Consumer<FilePath> listener) {
         Kept[] states = new Kept[2];
         records.compute(name, (key, known) -> {
             Kept before = known == null ? Kept.vacant(name) : known;
@@ -113,7 +121,7 @@ final class KeptFiles {
         });
         Kept after = states[1];
         if (after.hasPublishabilityChangedSince(states[0]) && after.path() != null) {
-            told.accept(after.path());
+            listener.accept(after.path());
         }
         return after;
     }
@@ -132,12 +140,15 @@ final class KeptFiles {
         }
     }
 
-    /** Called when the writer session of this process is open. No earlier process can have promised a file in a later round. */
+    /**
+     * Treats all kept files as promised until the current round ends, because an earlier process cannot have promised
+     * them for longer. Called when the writer session of this process is open.
+     */
     void opened() {
         records.keySet().forEach(name -> update(name, file -> file.possiblyPromised(round())));
     }
 
-    /** All records, also those of names without a file. A live view. */
+    /** Returns a live view of all records, including those whose file does not exist. */
     Stream<Kept> records() {
         return records.values().stream();
     }
@@ -168,7 +179,7 @@ final class KeptFiles {
         return large.subSet(hex + "-", hex + ".").stream().map(this::get).filter(Objects::nonNull);
     }
 
-    /** The total size of the files that may still need a copy. */
+    /** Returns the total size of the hard-linked files that may have to be copied before they are published. */
     long undecidedBytes() {
         return large.stream()
                 .map(this::get)
@@ -204,9 +215,12 @@ final class KeptFiles {
         return true;
     }
 
-    // Adding files. Each result is in use until it is released.
+    // Adding files. Each method marks the returned file as in use, and the caller must release it.
 
-    /** Adds the complete, durable file {@code partial/PARTIAL}, or deletes it if the content is already kept. */
+    /**
+     * Adds the complete, durable file {@code partialName} from {@code partial/}, or deletes it if the content is
+     * already kept.
+     */
     Kept add(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
         return locked(name, file -> {
             if (!isTrusted(file)) {
@@ -217,7 +231,9 @@ final class KeptFiles {
         });
     }
 
-    /** Like {@link #add}, but replaces a file that is already kept. The claims on that file hold for the new one. */
+    /**
+     * Like {@link #add}, but replaces a file that is already kept. The claims on that file carry over to the new one.
+     */
     Kept replace(String partialName, String name, FilePath path, FileStamp stamp, boolean isLinked)
             throws StorageException {
         return locked(name, file -> moveIn(Names.inPartial(partialName), name, path, stamp, Trust.VERIFIED, isLinked));
@@ -226,7 +242,8 @@ final class KeptFiles {
     /**
      * Hard-links a trusted file of another path as {@code name}.
      *
-     * @return null if another file has the name and must be hashed first. That file may have decayed, but may also have been promised
+     * @return null if another file has the name and must be hashed first. That file may be corrupt, but cannot simply
+     *     be replaced, because it may have been promised
      */
     @Nullable
     Kept share(String from, String name, FileStamp stamp, FilePath path, Sharing sharing) throws StorageException {
@@ -234,8 +251,8 @@ final class KeptFiles {
             if (file != null && file.isFile(stamp) && isTrusted(file)) {
                 return Optional.of(update(name, Kept::used));
             }
-            Seen there = disk.stat(Names.inKept(name));
-            if (there != null && !there.stamp().equals(stamp)) {
+            Seen existing = disk.stat(Names.inKept(name));
+            if (existing != null && !existing.stamp().equals(stamp)) {
                 return Optional.empty();
             }
             linkIn(from, name, stamp);
@@ -248,8 +265,9 @@ final class KeptFiles {
     }
 
     /**
-     * Hard-links the file at a path into {@code kept/}, unless an intact copy is already kept. Called before a published file loses its path or
-     * is promised, and before a file is registered in place, which alone is {@link Trust#VERIFIED}.
+     * Hard-links the file at a path into {@code kept/}, unless an intact copy is already kept. Called before a
+     * published file loses its path or is promised, and before a file is registered in place. Only in the last case is
+     * the file {@link Trust#VERIFIED}.
      *
      * @param path null if another program wrote the file
      */
@@ -273,18 +291,19 @@ final class KeptFiles {
     /** Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately. */
     Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, Trust trust) throws StorageException {
         return locked(name, file -> {
-            boolean isSpare = trust == Trust.DOUBTED && isIntact(file);
-            if (isSpare) {
+            boolean isRedundant = trust == Trust.DOUBTED && isIntact(file);
+            if (isRedundant) {
                 disk.delete(from); // a put may rely on the intact copy
             } else {
                 moveIn(from, name, path, stamp, trust, true);
             }
-            return update(name, known -> (isSpare ? known.used() : known).possiblyPromised(round()));
+            return update(name, known -> (isRedundant ? known.used() : known).possiblyPromised(round()));
         });
     }
 
     /**
-     * Keeps a file of the trash, unless the name is taken. The result must be hashed.
+     * Links or moves a file from the trash into {@code kept/}, unless a kept file already has the name. The caller must
+     * hash the returned file.
      *
      * @param byRename false for a hard link
      * @return null if {@code from} is gone
@@ -315,7 +334,10 @@ final class KeptFiles {
         return host.manifest().appliedIndex();
     }
 
-    /** Requires the lock. */
+    /**
+     * Hard-links {@code from} into {@code kept/}, replacing any different file with that name. Requires the lock of the
+     * name.
+     */
     private Kept moveIn(
             String from, String name, @Nullable FilePath path, FileStamp stamp, Trust trust, boolean isLinked)
             throws StorageException {
@@ -328,18 +350,21 @@ final class KeptFiles {
                         .used());
     }
 
-    /** Requires the lock. */
+    /**
+     * Hard-links {@code from} into {@code kept/}, replacing any different file with that name. Requires the lock of the
+     * name.
+     */
     private void linkIn(String from, String name, FileStamp stamp) throws StorageException {
         String target = Names.inKept(name);
         Kept file = get(name);
-        Seen there = file == null && disk.isFree(target) ? null : disk.stat(target);
-        if (there == null) {
+        Seen existing = file == null && disk.isFree(target) ? null : disk.stat(target);
+        if (existing == null) {
             disk.link(from, target);
             requireSame(from, target, stamp);
-        } else if (there.stamp().inode() != stamp.inode()) {
+        } else if (existing.stamp().inode() != stamp.inode()) {
             syncLinks(Stream.ofNullable(file));
             linkOver(from, target, stamp);
-        } else if (!there.stamp().equals(stamp)) {
+        } else if (!existing.stamp().equals(stamp)) {
             throw changed(from);
         } else if (file != null) {
             return;
@@ -391,7 +416,10 @@ final class KeptFiles {
         return file != null && file.isVerified() && isIntact(file);
     }
 
-    /** Ignores an error if the new name has {@code stamp}, because a rename may take effect despite an error. */
+    /**
+     * Renames a file. Ignores an error if the new name has {@code stamp}, because a rename may take effect despite an
+     * error.
+     */
     private void rename(String from, String to, FileStamp stamp) throws StorageException {
         try {
             disk.rename(from, to);
@@ -433,7 +461,10 @@ final class KeptFiles {
         }
     }
 
-    /** Makes the paths durable that these files have got through a link. A rename needs no such step, because it is never half undone. */
+    /**
+     * Fsyncs the directories into which these files were published by hard link. A file that was published by rename
+     * needs no fsync, because a crash leaves it under one of its two names.
+     */
     void syncLinks(Stream<Kept> files) throws StorageException {
         Map<String, List<Kept>> directories = files.filter(Kept::hasUnsyncedLink)
                 .collect(Collectors.groupingBy(file ->
@@ -446,7 +477,7 @@ final class KeptFiles {
                     disk.sync(directory.getKey());
                 }
                 for (Kept file : directory.getValue()) {
-                    update(file.name(), now -> now.linkSynced(file));
+                    update(file.name(), current -> current.linkSynced(file));
                 }
             } catch (StorageException e) {
                 failure = e;
@@ -457,7 +488,7 @@ final class KeptFiles {
         }
     }
 
-    // Using files.
+    // Using and promising kept files.
 
     /** Returns the file and marks it as in use until {@link #release}. Returns null if there is none. The file may have to be hashed first. */
     @Nullable
@@ -466,7 +497,7 @@ final class KeptFiles {
                 .orElse(null);
     }
 
-    /** Takes no lock, because a race can only delay a deletion. Ignores null. */
+    /** Ends one use of the file, and ignores null. Takes no lock, because a race can only delay the file's deletion. */
     void release(@Nullable Kept file) {
         if (file != null) {
             update(file.name(), Kept::released);
@@ -487,39 +518,51 @@ final class KeptFiles {
                         : PromiseResult.Declined.NO_VERIFIED_COPY);
     }
 
-    /** Returns the stamp if the disk has the file unchanged. Otherwise marks the file as doubtful. */
+    /**
+     * Returns the stamp if the disk has the file unchanged. Otherwise marks the file as possibly corrupt, and returns
+     * null.
+     */
     @Nullable
     FileStamp stat(String name) throws StorageException {
         return locked(name, file -> file != null && isIntact(file) ? file : update(name, Kept::doubted))
                 .stamp();
     }
 
-    /** Marks the file as doubtful. It must be hashed before it is used again. */
+    /** Marks the file as possibly corrupt. It must be hashed before it is used again. */
     void doubt(String name) {
         update(name, Kept::doubted);
     }
 
-    /** Marks each file above 1 MiB as doubtful that has this content and this inode. */
+    /** Marks all kept files above 1 MiB with this content and this inode as possibly corrupt. */
     void doubt(Sha256 sha256, long inode) {
         withContent(sha256).filter(file -> file.inode() == inode).forEach(file -> doubt(file.name()));
     }
 
-    /** Like {@link #doubt(Sha256, long)}, and includes the second name of a smaller published file. */
+    /**
+     * Like {@link #doubt(Sha256, long)}, but also marks the entry's own kept file, whatever its size, if it has this
+     * inode.
+     */
     void doubt(FileEntry entry, long inode) {
         update(Names.of(entry), file -> file.inode() == inode ? file.doubted() : file);
         doubt(entry.sha256(), inode);
     }
 
-    // Publishing. The publisher has one use of each name.
+    // Publishing. The publisher has marked each file as in use before it calls these methods.
 
-    /** A durable copy in {@code partial/} that takes the place of a claimed file on a disk without hard links. */
+    /**
+     * A durable copy in {@code partial/}, for disks without hard links. When a kept file that a put still needs is
+     * renamed to its path, this copy replaces it in {@code kept/}.
+     */
     record Spare(String name, FileStamp stamp) {}
 
     private boolean isClaimed(@Nullable Kept file) {
         return file != null && (file.hasOtherUser() || file.isPromisedIn(round()));
     }
 
-    /** Returns true if {@link #publish} needs a {@link Spare}. */
+    /**
+     * Returns true if {@link #publish} needs an extra copy, because the file must stay in {@code kept/} and the disk
+     * has no hard links.
+     */
     boolean needsSpare(String name) throws StorageException {
         if (hasLinks || !isClaimed(get(name))) {
             return false;
@@ -541,11 +584,12 @@ final class KeptFiles {
     }
 
     /**
-     * Gives the file its path: by a hard link if its name is claimed, and otherwise by a rename.
+     * Publishes a kept file at its path: by a hard link if a put or a promise still needs the file in {@code kept/},
+     * and otherwise by a rename.
      *
-     * @param replaces true if the path has a file
-     * @param evenInDoubt true if it is too late to leave the file out of its switch
-     * @return false if the file was in doubt
+     * @param replaces true if the path already has a file
+     * @param evenInDoubt true to publish even a possibly corrupt file, because its switch can no longer be aborted
+     * @return false if the published file may be corrupt
      */
     boolean publish(PublishedFile file, boolean replaces, @Nullable Spare spare, boolean evenInDoubt)
             throws StorageException {
@@ -553,7 +597,8 @@ final class KeptFiles {
         String from = Names.inKept(name);
         return locked(name, known -> {
             if (known != null && !known.isFile(file.stamp())) {
-                // A missing file is dropped without the lock of the switch. Its successor may be another path's file.
+                // A kept file that has vanished can be replaced during a switch. Do not publish the replacement,
+                // because it may be a hard link to another path's file.
                 throw new StorageException("The kept bytes of " + file.path() + " were replaced during the switch");
             }
             boolean isTrusted = known == null || known.isReadable();
@@ -571,16 +616,16 @@ final class KeptFiles {
                 }
                 throw e;
             }
-            FileStamp left = spare != null && moveSpare(spare, from) ? spare.stamp() : null;
-            updateSilently(name, now -> now.publishedByRename(left));
+            FileStamp spareStamp = spare != null && moveSpare(spare, from) ? spare.stamp() : null;
+            updateSilently(name, current -> current.publishedByRename(spareStamp));
             return isTrusted;
         });
     }
 
-    /** Returns false if the file cannot be linked. */
+    /** Publishes the kept file by a hard link. Returns false if the file system does not allow the link. */
     private boolean linkOut(String name, PublishedFile file, boolean replaces) throws StorageException {
         String target = file.path().value();
-        // First, because a link may take effect despite an error.
+        // Update the record before linking, because the link may be created even if the call fails.
         update(name, known -> known.linkBegun(file.path()));
         try {
             if (replaces) {
@@ -603,7 +648,10 @@ final class KeptFiles {
         return true;
     }
 
-    /** The path has its file, so a failure only leaves the claims with that file. */
+    /**
+     * Moves the spare copy into {@code kept/}, and returns false if that fails. The failure is tolerable, because the
+     * published file has the same bytes.
+     */
     private boolean moveSpare(Spare spare, String to) {
         try {
             rename(Names.inPartial(spare.name()), to, spare.stamp());
@@ -616,12 +664,12 @@ final class KeptFiles {
         }
     }
 
-    /** Records that the path has the content of this name, which keeps its file. */
+    /** Records that the content is now published, and that its file also remains in {@code kept/}. */
     void published(String name) {
         updateSilently(name, Kept::published);
     }
 
-    /** The publisher reports its files to the puller, so the watcher is not called. */
+    /** Updates a record without notifying the watcher, because the publisher itself reports its files to the puller. */
     private void updateSilently(String name, UnaryOperator<Kept> event) {
         update(name, event, path -> {});
     }
@@ -629,9 +677,11 @@ final class KeptFiles {
     // Removing files.
 
     /**
-     * Deletes a file whose bytes are gone or do not match its name, whoever claims it. Returns false instead if another file has replaced it.
+     * Deletes a file whose bytes are gone or do not match its name, even if it is in use or promised. Returns false
+     * instead if another file has replaced it.
      *
-     * <p>Requires the lock of the switches unless the bytes are gone, because a running switch may need the file to complete its change.
+     * <p>Requires the lock of the switches unless the bytes are gone, because a running switch may need the file to
+     * complete its change.
      *
      * @param before the record from before the file was opened
      */
@@ -648,15 +698,16 @@ final class KeptFiles {
     }
 
     /**
-     * Deletes the file if {@code may} accepts its current record.
+     * Deletes the file if {@code mayRemove} accepts its current record.
      *
      * @param trash if not null, the file is renamed to this place
      * @return true if the file has left {@code kept/}
      */
-    boolean removeIf(String name, Predicate<Kept> may, @Nullable String trash) throws StorageException {
+    boolean removeIf(String name, Predicate<Kept> mayRemove, @Nullable String trash) throws StorageException {
         return locked(name, file -> {
-            // The second read finds a claim that the log has added while the manifest was read.
-            if (file == null || !may.test(file) || !file.equals(get(name))) {
+            // Read the record again, because the apply thread may have claimed the file while the predicate was
+            // running.
+            if (file == null || !mayRemove.test(file) || !file.equals(get(name))) {
                 return false;
             }
             if (trash == null || disk.isFree(file.place())) {
@@ -670,7 +721,7 @@ final class KeptFiles {
             } else {
                 disk.rename(file.place(), trash);
             }
-            update(name, now -> now.collected(file));
+            update(name, current -> current.collected(file));
             return true;
         });
     }

@@ -55,8 +55,8 @@ final class Puts {
     private final AtomicInteger puts = new AtomicInteger();
     private final AtomicLong nextPut = new AtomicLong();
     /** Complete files that are not durable yet, by the name that they will have in {@code kept/}. */
-    private final Map<String, Written> undurable = new ConcurrentHashMap<>();
-    /** The offered bytes of running puts, by the id of the upload. */
+    private final Map<String, Written> unsynced = new ConcurrentHashMap<>();
+    /** The chunks of running puts that peers may prefetch, keyed by upload id. */
     private final Map<Sha256, Arrival> uploads = new ConcurrentHashMap<>();
 
     /** @param maxPuts maximum number of concurrent puts */
@@ -101,7 +101,7 @@ final class Puts {
     /** Opens the bytes of a put that is not durable yet, or returns null. */
     @Nullable
     OpenFile open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
-        Written put = undurable.isEmpty() ? null : undurable.get(Names.of(path, sha256));
+        Written put = unsynced.isEmpty() ? null : unsynced.get(Names.of(path, sha256));
         Disk.Reader in = put == null || put.sizeBytes() != sizeBytes ? null : disk.read(Names.inPartial(put.name));
         return put == null || in == null ? null : new OpenBytes(path, put.content, in);
     }
@@ -119,7 +119,7 @@ final class Puts {
         private final SpaceReservations.Reservation reserved;
         private final Disk.Writer out;
         private @Nullable BiConsumer<Sha256, Arrival> onChunk;
-        /** Null until the first chunk is offered. */
+        /** The id under which peers prefetch this put. Null until the first chunk is offered to them. */
         private @Nullable Sha256 uploadId;
 
         private boolean ended;
@@ -206,7 +206,7 @@ final class Puts {
             }
             end(false);
             Written written = new Written(path, name, hasher.digests(), out);
-            undurable.put(Names.of(path, written.sha256()), written);
+            unsynced.put(Names.of(path, written.sha256()), written);
             return written;
         }
 
@@ -232,7 +232,7 @@ final class Puts {
         }
     }
 
-    /** The bytes of a put, wherever they are. */
+    /** Base class for the completely written file of a put, in either {@code partial/} or {@code kept/}. */
     private abstract class Complete implements PendingFile {
         final FilePath path;
         final Sha256 sha256;
@@ -270,7 +270,7 @@ final class Puts {
         private final String name;
         private final PrefixDigests content;
         private final Disk.Writer out;
-        /** The file in {@code kept/}. */
+        /** The durable file in {@code kept/}; null until {@link #syncBytes} has succeeded. */
         private volatile @Nullable PendingFile synced;
 
         /** The value of {@link KeptFiles#lastChange} after the file was renamed into {@code kept/}. */
@@ -295,7 +295,8 @@ final class Puts {
             try {
                 FileStamp stamp = out.sync();
                 out.close();
-                // If the path has a damaged file of this content, its pull publishes these bytes instead.
+                // If the same content is already published, verify that file, so that the new bytes replace it if it is
+                // corrupt.
                 var unused = contents.rehashPublished(path, sha256(), ContentInspector.NO_PROGRESS);
                 parts.saveDigests(content);
                 Kept file = reuse.keepVerified(name, keptName, path, stamp);
@@ -306,7 +307,7 @@ final class Puts {
                 return false;
             }
             isOver = true;
-            undurable.remove(keptName, this);
+            unsynced.remove(keptName, this);
             parts.partials().end(name);
             return true;
         }
@@ -332,11 +333,14 @@ final class Puts {
             }
         }
 
-        /** Deletes the bytes. A second fsync would succeed although the first one lost bytes. */
-        private void fail(StorageException why) {
+        /**
+         * Fails the put and deletes its bytes. Retrying is unsafe, because a second fsync can succeed even though the
+         * first one lost data.
+         */
+        private void fail(StorageException cause) {
             close();
             synced = null;
-            failure = why;
+            failure = cause;
         }
 
         @Override
@@ -346,13 +350,13 @@ final class Puts {
                 file.close();
             } else if (!isOver) {
                 isOver = true;
-                undurable.remove(Names.of(path, content.whole()), this);
+                unsynced.remove(Names.of(path, content.whole()), this);
                 drop(name, out);
             }
         }
     }
 
-    /** A file in {@code kept/}. */
+    /** The file of a put once it is in {@code kept/}. */
     private class Durable extends Complete {
         private final Kept file;
         private boolean closed;
@@ -364,15 +368,16 @@ final class Puts {
 
         @Override
         public void requireIntact() throws StorageException {
-            Kept now = kept.get(file.name());
-            // Without hard links, a switch may have taken the file before this put claimed it.
-            PublishedFile published = now == null ? parts.journal().get(path) : null;
-            boolean isIntact = now == null
+            Kept current = kept.get(file.name());
+            // On a disk without hard links, a switch may have renamed the kept file to its path, so check the published
+            // file instead.
+            PublishedFile published = current == null ? parts.journal().get(path) : null;
+            boolean isIntact = current == null
                     ? published != null
                             && published.entry().sha256().equals(sha256)
                             && contents.lookUp(published.entry()) == LocalFiles.Presence.HERE
-                    : (now.isLinked() ? kept.stat(now.name()) : now.stamp()) != null
-                            || contents.digestsOf(now, path, sha256) != null;
+                    : (current.isLinked() ? kept.stat(current.name()) : current.stamp()) != null
+                            || contents.digestsOf(current, path, sha256) != null;
             if (!isIntact) {
                 throw new StorageException(
                         StorageException.Kind.CHANGED,
@@ -392,14 +397,14 @@ final class Puts {
             release();
         }
 
-        /** Runs once. */
+        /** Releases the kept file and the put's slot. Called only by the first {@link #close}. */
         void release() {
             puts.decrementAndGet();
             parts.collector().release(file);
         }
     }
 
-    /** A kept file that is at its path already. No repair replaces it until it is closed. */
+    /** A file that is being registered in place. Repairs leave its path alone until this object is closed. */
     private final class InPlace extends Durable {
         InPlace(Kept file, FilePath path, Sha256 sha256, long sizeBytes) {
             super(file, path, sha256, sizeBytes);
@@ -441,13 +446,13 @@ final class Puts {
         }
     }
 
-    /** One step of keeping a file. */
+    /** One step in preparing a file for in-place registration. */
     @FunctionalInterface
     private interface Step {
         void run() throws StorageException, InterruptedException;
     }
 
-    /** A file that is already in place at its path and is being kept. */
+    /** Prepares one file for in-place registration: hashes it, fsyncs it, and links or copies it into {@code kept/}. */
     private final class Placing {
         private final FilePath path;
         private @Nullable Hashed found;
@@ -476,8 +481,8 @@ final class Puts {
             }
         }
 
-        void fail(StorageException why) {
-            failure = failure == null ? why : failure;
+        void fail(StorageException cause) {
+            failure = failure == null ? cause : failure;
             release();
         }
 
@@ -529,7 +534,11 @@ final class Puts {
             }
         }
 
-        /** @param synced the directories that were fsynced, each with its failure */
+        /**
+         * Fsyncs the file's parent directories, and links or copies the file into {@code kept/}.
+         *
+         * @param synced the result of each directory fsync that this batch has already done
+         */
         void keep(Map<String, Optional<StorageException>> synced) throws StorageException {
             Hashed hashed = Objects.requireNonNull(found, "found");
             for (String directory : hasFailedSync ? List.<String>of() : Names.directoriesOf(path)) {
@@ -549,7 +558,8 @@ final class Puts {
             }
             PublishedFile replaced = parts.journal().get(path);
             if (replaced != null && !replaced.stamp().equals(hashed.stamp())) {
-                // Its content may be registered again before this file is published.
+                // Mark the old file as overwritten now, because its content may be registered again before the new file
+                // is published, and must not count as present.
                 parts.journal().overwritten(replaced, hashed.stamp());
             }
             contents.checkOlderCopy(path, content, hashed.stamp());
@@ -581,8 +591,8 @@ final class Puts {
             if (e.kind() != StorageException.Kind.NO_LINKS) {
                 throw e;
             }
-            // A copy helps only on a file system without hard links: views and backups could not link another user's
-            // file.
+            // Fall back to a copy only if the file system lacks hard links. Reject a file that another user owns,
+            // because views and backups could not link it either.
             disk.requireOwn(path.value());
             Kept file = contents.copy(path, content);
             foreign.add(path, stamp, content);
@@ -593,9 +603,9 @@ final class Puts {
     /** See {@link LocalFiles#keepToCopy}. */
     @Nullable
     PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
-        boolean mayWait = ContentIndex.covers(source.sizeBytes())
+        boolean mayDeferCopy = ContentIndex.covers(source.sizeBytes())
                 && parts.space().has(kept.undecidedBytes() + source.sizeBytes());
-        return mayWait ? keepLinked(source, target, Kept.Sharing.UNDECIDED) : null;
+        return mayDeferCopy ? keepLinked(source, target, Kept.Sharing.UNDECIDED) : null;
     }
 
     /** See {@link LocalFiles#keepLinked}. */
@@ -606,7 +616,7 @@ final class Puts {
         PendingFile result = null;
         try {
             file = reuse.link(source, target, sharing);
-            // Peers without the content need the digests.
+            // Make sure that the chunk digests exist, because peers that lack the content will fetch it.
             if (file != null && contents.digestsOf(file, target, source.sha256()) != null) {
                 result = new Linked(file, target, source);
             }
@@ -619,7 +629,10 @@ final class Puts {
         }
     }
 
-    /** A new name in {@code kept/} for durable bytes. The links of one change share the fsync of the directory. */
+    /**
+     * A put whose file is a new hard link in {@code kept/} to bytes that are already durable. All links of one change
+     * share one fsync of the directory.
+     */
     private final class Linked extends Durable {
         private final long nameChange = kept.lastChange();
 
@@ -642,7 +655,7 @@ final class Puts {
         try {
             file = reuse.takeBack(deleted);
             PrefixDigests found = file == null ? null : contents.digestsOf(file, entry.path(), entry.sha256());
-            // The promise also protects the bytes if this process ends.
+            // Promise the file, so that it stays until the end of the round even if this process stops.
             content = holder.promiseRestored(entry) ? found : null;
         } finally {
             if (content == null) {

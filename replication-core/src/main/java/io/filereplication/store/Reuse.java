@@ -46,9 +46,10 @@ import org.slf4j.LoggerFactory;
  *   copy        a stays, so a verified copy replaces kept/b before the switch.
  * </pre>
  *
- * <p>Two published paths never share an inode, so a program that writes into one cannot change the other. This class predicts from the
- * manifest whether a copy is needed, on the thread of the pull. {@link Publisher} has the last word, under the lock of the switch. A move
- * trusts the file's stamp, as a read does, so unnoticed damage moves with the file until the scrub finds it.
+ * <p>Two published paths never share an inode, so a program that writes into one cannot change the other. This class
+ * predicts from the manifest whether a copy is needed, on the thread of the pull. {@link Publisher} makes the final
+ * check under the lock of the switch. A move trusts the file's stamp, as a read does, so unnoticed damage moves with
+ * the file until the scrub finds it.
  *
  * <p>Thread-safe.
  */
@@ -57,15 +58,21 @@ final class Reuse {
     /** At most this many published and this many kept files of one content are tried as a source. */
     static final int MAX_SOURCES = 8;
 
-    /** This many equal files can be moved at once without a copy: more than the moves of one change. */
+    /**
+     * Maximum number of identical files that are searched for an inode to take over in a move. One change has fewer
+     * moves than this.
+     */
     private static final int MAX_EQUAL_FILES = 10_000;
 
     private static final int MAX_RECIPES = 1_024;
 
-    /** A concatenation that is not registered yet waits this long for its parts. */
+    /** Maximum time to wait for the parts of a concatenated file to arrive, before the file is fetched instead. */
     static final Duration PARTS_TIMEOUT = Duration.ofSeconds(5);
 
-    /** The wait for a part that no worker receives. Its pull may be about to begin, or the filter excludes it. */
+    /**
+     * Maximum time to wait for a part that is not being downloaded. Its download may be about to start, but never will
+     * if this node's filter excludes the part.
+     */
     static final Duration IDLE_PART_TIMEOUT = Duration.ofMillis(200);
 
     private static final Duration PARTS_POLL = Duration.ofMillis(20);
@@ -76,13 +83,13 @@ final class Reuse {
     private final Journal journal;
     private final KeptFiles kept;
     private final ContentInspector contents;
-    /** Held while a kept file claims an inode. */
+    /** Serializes {@link #claim}, so that two kept files cannot both take over the same inode. */
     private final Lock claiming;
     /** The names in {@code kept/} of the recipes that this node holds, by their path. Guarded by itself. */
     private final Map<FilePath, String> recipes = new LinkedHashMap<>();
 
     /** The inodes of kept files that an earlier process may have linked from a path that the journal does not know. */
-    private volatile Set<Long> unexplained = Set.of();
+    private volatile Set<Long> unjournaledInodes = Set.of();
 
     Reuse(StoreParts parts, ContentInspector contents) {
         this.parts = parts;
@@ -94,7 +101,10 @@ final class Reuse {
         this.claiming = parts.host().scheduler().newLock();
     }
 
-    /** Finds the kept files whose inode the journal does not know, as after its loss, and that may still have a path. Call this once, when the kept files are loaded. */
+    /**
+     * Finds the kept files that may be hard links to a published file that the journal does not list, for example
+     * because the journal was lost. Call this once, when the kept files are loaded.
+     */
     void start() throws StorageException {
         Set<Long> inodes = new HashSet<>();
         Set<Long> known = new HashSet<>();
@@ -106,28 +116,31 @@ final class Reuse {
             }
         }
         inodes.removeAll(known);
-        unexplained = inodes;
+        unjournaledInodes = inodes;
     }
 
     /** Returns true if a path that the journal does not know may have the inode of {@code file}. */
     boolean mayHaveUnknownPath(Kept file) throws StorageException {
-        return unexplained.contains(file.inode()) && disk.hasSecondName(file.place());
+        return unjournaledInodes.contains(file.inode()) && disk.hasSecondName(file.place());
     }
 
-    /** A file whose content is known while it has this stamp. */
+    /** A local file to link or copy from. Its content is trusted as long as its stamp is unchanged. */
     private record Source(String place, FileStamp stamp) {}
 
-    // Sources.
+    // Finding local files with the same content.
 
-    /** Returns the published and kept files that have the content according to memory. {@code counts} selects the kept ones. */
-    private List<Source> sources(Part part, Predicate<Kept> counts) throws StorageException {
+    /**
+     * Returns the published and kept files that are recorded as having this content, without hashing them.
+     * {@code filter} selects among the kept files.
+     */
+    private List<Source> sources(Part part, Predicate<Kept> filter) throws StorageException {
         List<PublishedFile> published = new ArrayList<>();
         List<Kept> unpublished = new ArrayList<>();
         FilePath path = part.path();
         if (path == null) {
             journal.withContent(part.sha256()).limit(MAX_SOURCES).forEach(published::add);
             kept.withContent(part.sha256())
-                    .filter(file -> file.isReadable() && counts.test(file))
+                    .filter(file -> file.isReadable() && filter.test(file))
                     .limit(MAX_SOURCES)
                     .forEach(unpublished::add);
         } else {
@@ -136,7 +149,7 @@ final class Reuse {
                 published.add(file);
             }
             Kept copy = kept.get(Names.of(path, part.sha256()));
-            if (copy != null && counts.test(copy)) {
+            if (copy != null && filter.test(copy)) {
                 unpublished.add(copy);
             }
         }
@@ -145,7 +158,8 @@ final class Reuse {
         for (Kept file : unpublished) {
             FileStamp stamp = file.stamp();
             FilePath former = file.path();
-            // A file that is being registered in place has a path that the journal does not know yet.
+            // Skip a kept file that is also linked at its own path: it may be being registered in place, which the
+            // journal does not show yet.
             if (stamp != null && former != null && !isAt(former, stamp.inode())) {
                 sources.add(new Source(file.place(), stamp));
             }
@@ -164,18 +178,18 @@ final class Reuse {
         return seen != null && seen.isFile() && seen.stamp().inode() == inode && !contents.hasTwin(path);
     }
 
-    /** Returns true if a published file that {@code counts} accepts has this inode, at another path than {@code path}. */
-    boolean isPublishedElsewhere(FilePath path, Sha256 sha256, long inode, Predicate<PublishedFile> counts)
+    /** Returns true if a published file at a path other than {@code path} has this inode and matches {@code filter}. */
+    boolean isPublishedElsewhere(FilePath path, Sha256 sha256, long inode, Predicate<PublishedFile> filter)
             throws StorageException {
         for (PublishedFile other : journal.withInode(sha256, inode)) {
-            if (!other.path().equals(path) && counts.test(other) && isAt(other.path(), inode)) {
+            if (!other.path().equals(path) && filter.test(other) && isAt(other.path(), inode)) {
                 return true;
             }
         }
         return false;
     }
 
-    // Hard links.
+    // Reuse by hard link.
 
     /**
      * Keeps the content of {@code entry} as a hard link to a published or registered file that has it. Reads no byte. The result is in use until it is released.
@@ -187,26 +201,32 @@ final class Reuse {
         return link(whole(entry), entry.path(), Sharing.UNDECIDED, this::isRegistered);
     }
 
-    /** Like {@link #link(FileEntry)}, but links the file of {@code source}. It is {@link Sharing#CLAIMED} if the source loses its path. */
+    /**
+     * Like {@link #link(FileEntry)}, but links the file of {@code source}. Pass {@link Sharing#CLAIMED} for a move, in
+     * which the target takes over the source's inode.
+     */
     @Nullable
     Kept link(FileEntry source, FilePath target, Sharing sharing) throws StorageException {
         return link(new Part(source.sha256(), source.sizeBytes(), source.path()), target, sharing, this::isRegistered);
     }
 
-    /** Nothing reads other kept files, so they may have been damaged long ago. */
+    /**
+     * Returns true if the kept file was verified for the entry that is registered now. Any other kept file may have
+     * become corrupt unnoticed, because the scrub does not read it.
+     */
     boolean isRegistered(Kept file) {
         FileEntry registered = file.entryIn(parts.manifest());
         return registered != null && file.isVerifiedFor(registered, self);
     }
 
-    private @Nullable Kept link(Part content, FilePath path, Sharing sharing, Predicate<Kept> counts)
+    private @Nullable Kept link(Part content, FilePath path, Sharing sharing, Predicate<Kept> filter)
             throws StorageException {
         if (!ContentIndex.covers(content.sizeBytes())) {
             return null;
         }
         // The second pass finds a source that a switch has renamed meanwhile.
         for (int pass = 0; pass < 2; pass++) {
-            for (Source source : sources(content, counts)) {
+            for (Source source : sources(content, filter)) {
                 try {
                     Seen seen = disk.stat(source.place());
                     Kept file = seen != null && seen.stamp().equals(source.stamp())
@@ -224,7 +244,7 @@ final class Reuse {
         return null;
     }
 
-    // Receiving.
+    // Reuse of local files in place of a download.
 
     /**
      * Keeps the content of {@code entry} if this disk has it under another path or in the trash, or has its parts. The caller has protected the entry's
@@ -241,11 +261,15 @@ final class Reuse {
                 || (isLarge && (build(entry, List.of(whole(entry))) || build(entry, awaitParts(entry, mayBeArriving))));
     }
 
-    /** Hashes and keeps a file that has lost its path. The result is in use until it is released; null if no intact copy is left. */
+    /**
+     * Finds a deleted file in {@code kept/} or the trash, and verifies it for a restore. The result is in use until it
+     * is released; null if no intact copy is left.
+     */
     @Nullable
     Kept takeBack(DeletedFile deleted) throws StorageException {
         FileEntry entry = deleted.entry();
-        // The second name of a published file is not in the trash.
+        // If the content is published, the kept file belongs to the published version and not to the deleted one, so
+        // look only in the trash.
         Kept file = journal.has(entry)
                 ? null
                 : rehashOrRelease(kept.use(Names.of(entry)), entry, ContentInspector.NO_PROGRESS);
@@ -253,10 +277,10 @@ final class Reuse {
     }
 
     /**
-     * Links the entry's file from the trash into {@code kept/}, and hashes it. It stays in the trash until it is published, so a change that
-     * fails loses nothing. The result is in use until it is released.
+     * Links the entry's file from the trash into {@code kept/}, and hashes it. It stays in the trash until it is
+     * published, so a change that fails loses nothing. The result is in use until it is released.
      *
-     * @param restored null if the file can be fetched instead
+     * @param restored the deleted file that a user is restoring, or null if the trash only serves to avoid a download
      */
     private @Nullable Kept takeFromTrash(FileEntry entry, @Nullable DeletedFile restored, LongConsumer progress)
             throws StorageException {
@@ -331,7 +355,10 @@ final class Reuse {
         return null;
     }
 
-    /** Hashes and links a kept file or one of the trash. The result is in use until it is released; null if none is intact. */
+    /**
+     * Finds this content among the kept files or in the trash, verifies it, and hard-links it for {@code entry}. The
+     * result is in use until it is released; null if none is intact.
+     */
     @Nullable
     Kept linkUnregistered(FileEntry entry, LongConsumer progress) throws StorageException {
         Kept linked = ContentIndex.covers(entry.sizeBytes()) ? linkHashed(entry, progress) : null;
@@ -364,7 +391,10 @@ final class Reuse {
         return false;
     }
 
-    /** Claims the inode of {@code file}, or else that of an equal file that loses its path. Returns false if other paths need all of them. */
+    /**
+     * Reserves an inode for publishing {@code entry} without a copy: the inode of {@code file}, or else that of an
+     * identical file that is being removed. Returns false if other paths need all of these inodes.
+     */
     private boolean claim(FileEntry entry, Kept file) throws StorageException {
         claiming.lock();
         try {
@@ -373,10 +403,10 @@ final class Reuse {
                     .map(Kept::inode)
                     .collect(Collectors.toSet());
             boolean isClaimed = isFree(entry, file.inode(), claimed) || isAt(entry.path(), file.inode());
-            Iterator<PublishedFile> equal =
+            Iterator<PublishedFile> identicalFiles =
                     journal.withContent(entry.sha256()).limit(MAX_EQUAL_FILES).iterator();
-            while (!isClaimed && file.mayBeRelinked() && equal.hasNext()) {
-                PublishedFile other = equal.next();
+            while (!isClaimed && file.mayBeRelinked() && identicalFiles.hasNext()) {
+                PublishedFile other = identicalFiles.next();
                 isClaimed =
                         !staysPublished(other) && isFree(entry, other.stamp().inode(), claimed) && relink(entry, other);
             }
@@ -396,7 +426,8 @@ final class Reuse {
 
     /** Replaces the kept file of {@code entry} by a hard link to {@code source}, in one step. Returns false if that is not possible. */
     private boolean relink(FileEntry entry, PublishedFile source) throws StorageException {
-        // Not the entry's partial file, into which a fetch may write.
+        // Link under a temporary name. Under the entry's own partial name, a later fetch could write through the link
+        // into the published file.
         String link = parts.partials().beginCopy();
         try {
             disk.link(source.path().value(), Names.inPartial(link));
@@ -424,13 +455,13 @@ final class Reuse {
      * Copies the parts into the entry's partial file, where a hold request sees the progress, and keeps the result if it has the entry's
      * content. Returns false if a part is not on this disk, or is damaged.
      */
-    private boolean build(FileEntry entry, List<Part> list) throws StorageException {
-        for (Part part : list) {
+    private boolean build(FileEntry entry, List<Part> partList) throws StorageException {
+        for (Part part : partList) {
             if (part.sizeBytes() > 0 && !isHere(part)) {
                 return false;
             }
         }
-        if (list.isEmpty()) {
+        if (partList.isEmpty()) {
             return false;
         }
         String name = Names.of(entry);
@@ -439,8 +470,8 @@ final class Reuse {
         try (SpaceReservations.Reservation space = parts.space().reserve(entry.sizeBytes());
                 Disk.Writer out = space.create(() -> parts.writeback().write(Names.inPartial(name)))) {
             Building building = new Building(space, out);
-            for (Part part : list) {
-                if (part.sizeBytes() > 0 && !building.append(part, list.size() == 1)) {
+            for (Part part : partList) {
+                if (part.sizeBytes() > 0 && !building.append(part, partList.size() == 1)) {
                     return false;
                 }
             }
@@ -509,7 +540,10 @@ final class Reuse {
             this.out = out;
         }
 
-        /** Returns false if the part is gone or damaged. Only a part that {@code isWhole} is verified here, which needs no second hash. */
+        /**
+         * Appends a part, and returns false if it is missing or damaged. The part's digest is checked only if it is the
+         * entire file ({@code isWhole}), because the running hash then already covers it.
+         */
         boolean append(Part part, boolean isWhole) throws StorageException {
             try (Opened opened = open(part)) {
                 if (opened == null) {
@@ -529,7 +563,10 @@ final class Reuse {
             }
         }
 
-        /** Does not use {@code FileHasher}, because one chunk may have bytes of several parts, and a failed read is not a failed write. */
+        /**
+         * Copies and hashes the source. Returns false after a read error, but throws after a write error.
+         * {@code FileHasher} cannot tell the two apart, and cannot fill one chunk from several parts.
+         */
         private boolean copy(Disk.Reader in, long sizeBytes) throws StorageException {
             for (long at = 0; at < sizeBytes; ) {
                 ByteBuffer piece = buffer.slice().limit((int) Math.min(buffer.remaining(), sizeBytes - at));
@@ -563,7 +600,10 @@ final class Reuse {
         }
     }
 
-    /** Keeps the durable file {@code partial/PARTIAL}, which was just hashed, in place of any older copy. The result is in use until it is released. */
+    /**
+     * Keeps the durable file {@code partialName} from {@code partial/}, which was just hashed, in place of any older
+     * copy. The result is in use until it is released.
+     */
     Kept keepVerified(String partialName, String name, FilePath path, FileStamp stamp) throws StorageException {
         return kept.get(name) == null
                 ? kept.add(partialName, name, path, stamp)
@@ -572,13 +612,15 @@ final class Reuse {
 
     private Kept replace(String partialName, String name, FilePath path, FileStamp stamp, boolean isLinked)
             throws StorageException {
-        // A running switch may have read the stamp of the older file.
+        // Wait for the running switch, which may already have read the stamp of the file that is being replaced.
         return parts.betweenSwitches(() -> kept.replace(partialName, name, path, stamp, isLinked));
     }
 
-    // Recipes.
+    // Building concatenated files from local parts.
 
-    /** Notes a file that this node holds, if it is a {@link Recipe}. */
+    /**
+     * Remembers the file if it is a {@link Recipe}, so that the concatenated file can later be built from local parts.
+     */
     void held(FileEntry file) {
         if (Recipe.isRecipe(file)) {
             synchronized (recipes) {
@@ -592,15 +634,16 @@ final class Reuse {
     }
 
     /**
-     * Takes the recipe of {@code entry}, and waits for its parts. The members at the end of a chain get the last part after the origin has begun to
-     * join the parts. The wait ends with the commit, because that usually deletes them.
+     * Returns the parts in the entry's {@link Recipe} once all are on this disk, or an empty list. Waiting is necessary
+     * because a node late in the relay chain may still be receiving the last part. The wait ends when the entry is
+     * committed, because that commit usually deletes the parts.
      */
     private List<Part> awaitParts(FileEntry entry, Predicate<Sha256> mayBeArriving) throws StorageException {
-        List<Part> list = takeRecipe(entry);
+        List<Part> partList = takeRecipe(entry);
         Scheduler scheduler = parts.host().scheduler();
         Deadline deadline = new Deadline(scheduler, PARTS_TIMEOUT);
         try {
-            for (Part part : list) {
+            for (Part part : partList) {
                 Deadline idle = new Deadline(scheduler, IDLE_PART_TIMEOUT);
                 while (part.sizeBytes() > 0 && !isHere(part)) {
                     idle = mayBeArriving.test(part.sha256()) ? new Deadline(scheduler, IDLE_PART_TIMEOUT) : idle;
@@ -611,7 +654,7 @@ final class Reuse {
                     scheduler.sleep(PARTS_POLL);
                 }
             }
-            return list;
+            return partList;
         } catch (InterruptedException e) {
             throw ContentInspector.interrupted("The wait for the parts of " + entry.path(), e);
         }

@@ -36,7 +36,10 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A claimed name never moves, and only the log says what is lost. */
+/**
+ * Tests that a file stays in {@code kept/} while a put or a promise needs it, and that only log entries decide which
+ * files go to the trash.
+ */
 final class ClaimsTest {
     private static final FilePath A = FilePath.of("a");
     private static final byte[] ONE = bytes(100, 1);
@@ -61,7 +64,7 @@ final class ClaimsTest {
                 .containsExactly(new Promised(fixture.manifest.round()));
     }
 
-    /** Applies a put as the manifest does. */
+    /** Registers the entry, and notifies the store of the entry that it replaces, as applying a log entry does. */
     private void apply(FileEntry entry) {
         FileEntry old = fixture.manifest.get(entry.path());
         fixture.manifest.register(entry);
@@ -89,7 +92,7 @@ final class ClaimsTest {
 
     @ParameterizedTest
     @CsvSource({"true, true", "true, false", "false, true", "false, false"})
-    void aPutOrAPromiseKeepsItsBytesIfAnEqualPutIsPublishedAndReplaced(boolean isPromise, boolean hasLinks)
+    void aPendingOrPromisedFileIsStillServedAfterAProgramReplacesItsPublishedCopy(boolean isPromise, boolean hasLinks)
             throws Exception {
         if (!hasLinks) {
             disk.refuseLinks();
@@ -97,21 +100,21 @@ final class ClaimsTest {
         if (isPromise) {
             hold(FIRST, ONE);
         }
-        PendingFile slow = isPromise ? null : put(store, "a", ONE);
+        PendingFile pendingPut = isPromise ? null : put(store, "a", ONE);
         apply(FIRST);
         publish(FIRST);
         replaceByRename(TWO);
         store.collect();
 
-        if (slow != null) {
-            slow.requireIntact();
+        if (pendingPut != null) {
+            pendingPut.requireIntact();
         }
         assertThat(served(store, FIRST)).isEqualTo(ONE);
         assertThat(disk.list(Names.PARTIAL)).isEmpty();
     }
 
     @Test
-    void aRepeatedSwitchDoesNotReplaceAPromisedFileWithTheRottenOldOne() throws Exception {
+    void crashRecoveryDoesNotOverwriteAnIntactKeptFileWithACorruptOldCopy() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         disk.rot("a", 0);
         disk.settle();
@@ -126,7 +129,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void thePromiseOfAPublishedFileGetsItsOwnName() throws Exception {
+    void aFilePromisedAfterPublishingIsStillServedWhenAProgramReplacesIt() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         assertThat(disk.list(Names.KEPT)).as("a catch-up renames").isEmpty();
         assertThat(store.promise(List.of(FIRST), Evidence.REGISTERED_OR_PROMISED))
@@ -137,7 +140,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void aSecondNameGoesWithItsRoundAndNeedsNoScan() throws Exception {
+    void theKeptLinkOfAPublishedFileIsDeletedByTheNextScheduledCollection() throws Exception {
         hold(FIRST, ONE);
         apply(FIRST);
         publish(FIRST);
@@ -151,7 +154,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void aSecondNameThatIsInUseDuringItsCollectionGoesWithTheNext() throws Exception {
+    void aKeptLinkThatIsInUseDuringOneCollectionIsDeletedByTheNext() throws Exception {
         hold(FIRST, ONE);
         apply(FIRST);
         publish(FIRST);
@@ -165,7 +168,7 @@ final class ClaimsTest {
 
     @ParameterizedTest
     @EnumSource(MemoryDisk.Loss.class)
-    void noPowerLossTakesBothNames(MemoryDisk.Loss loss) throws Exception {
+    void aPublishedFileSurvivesAPowerLossWhileItsKeptLinkIsDeleted(MemoryDisk.Loss loss) throws Exception {
         FileEntry entry = entry("d/a", ONE, 1);
         hold(entry, ONE);
         apply(entry);
@@ -193,18 +196,18 @@ final class ClaimsTest {
     }
 
     @Test
-    void aWriteInPlaceFailsThePutThatSharesTheFile() throws Exception {
-        PendingFile slow = put(store, "a", ONE);
+    void modifyingAPublishedFileFailsAPendingPutThatSharesItsInode() throws Exception {
+        PendingFile pendingPut = put(store, "a", ONE);
         apply(FIRST);
         publish(FIRST);
         writeInPlace();
 
-        assertThatThrownBy(slow::requireIntact).hasMessageContaining("put the file again");
+        assertThatThrownBy(pendingPut::requireIntact).hasMessageContaining("put the file again");
         assertThat(disk.list(Names.KEPT)).isEmpty();
     }
 
     @Test
-    void aSecondNameThatWasWrittenInPlaceIsNeitherPublishedNorRestorable() throws Exception {
+    void aKeptFileModifiedThroughItsPublishedPathIsNeitherPublishableNorRestorable() throws Exception {
         hold(FIRST, ONE);
         apply(FIRST);
         publish(FIRST);
@@ -240,9 +243,9 @@ final class ClaimsTest {
         assertThat(trash()).containsExactly(FIRST);
     }
 
-    /** A restore takes the version that was lost last. */
+    /** The order matters because a restore picks the most recently deleted version. */
     @Test
-    void aPublishedVersionIsLostBeforeItsSuccessorsAlsoIfItsSwitchComesLater() throws Exception {
+    void theTrashListsVersionsInLogOrderEvenIfTheOlderOneLeavesTheDiskLast() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         hold(SECOND, TWO);
         apply(SECOND);
@@ -257,17 +260,20 @@ final class ClaimsTest {
         assertThat(trash()).containsExactly(FIRST, SECOND);
     }
 
-    /** Both files have one content and one creation time, and one switch applies both changes. */
+    /**
+     * This looks like a move, because both files have the same content and creation time, and one switch applies both
+     * changes.
+     */
     @Test
-    void aDeleteBesideAnEqualPutIsNoMove() throws Exception {
-        FileEntry twin = entry("b", ONE, 3);
+    void aDeletedFileGoesToTheTrashEvenIfASeparateChangePutsAnIdenticalFile() throws Exception {
+        FileEntry identicalFile = entry("b", ONE, 3);
         fixture.pull(store, "a", ONE, 1);
         fixture.manifest.delete(A, 2);
         store.deregistered(List.of(FIRST), List.of());
-        apply(twin);
-        store.compared(List.of(FIRST), List.of(twin));
-        store.keep(List.of(StoreFixture.receive(store, twin, ONE)));
-        store.change(List.of(twin), List.of(A), () -> true);
+        apply(identicalFile);
+        store.compared(List.of(FIRST), List.of(identicalFile));
+        store.keep(List.of(StoreFixture.receive(store, identicalFile, ONE)));
+        store.change(List.of(identicalFile), List.of(A), () -> true);
         assertThat(trash()).containsExactly(FIRST);
         disk = disk.losePower();
         start();
@@ -276,7 +282,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void aLostVersionThatHasItsPathWhileTheTrashIsEmptiedNeverGetsThere() throws Exception {
+    void emptyingTheTrashAlsoDiscardsAReplacedVersionThatIsStillPublished() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         apply(SECOND);
         assertThat(store.emptyTrash("a", Duration.ZERO).remainingFiles()).isOne();
@@ -290,7 +296,8 @@ final class ClaimsTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aLostVersionThatArrivesLateEntersOnlyATrashThatWasNotEmptied(boolean isEmptied) throws Exception {
+    void aVersionReceivedAfterItWasReplacedGoesToTheTrashUnlessTheTrashWasEmptiedMeanwhile(boolean isEmptied)
+            throws Exception {
         apply(FIRST);
         fixture.awaited.add(FIRST);
         apply(SECOND);
@@ -311,7 +318,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void aLostVersionThatNeverArrivesLeavesNoRecord() throws Exception {
+    void aReplacedVersionThatIsNeverReceivedLeavesNoRecordInMemory() throws Exception {
         apply(FIRST);
         fixture.awaited.add(FIRST);
         apply(SECOND);
@@ -322,7 +329,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void aFailedPutDoesNotBringBackAnEmptiedVersion() throws Exception {
+    void aFailedPutDoesNotBringBackAVersionThatWasEmptiedFromTheTrash() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         fixture.manifest.delete(A, 2);
         store.remove(List.of(A));
@@ -332,13 +339,13 @@ final class ClaimsTest {
         disk = disk.losePower();
         fixture.manifest.applyUpTo(1);
         store = fixture.open(disk);
-        store.deregistered(List.of(FIRST), List.of()); // the log is replayed
+        store.deregistered(List.of(FIRST), List.of()); // simulates the replay of the delete
 
         assertThat(trash()).isEmpty();
     }
 
     @Test
-    void aFileThatIsLosingItsPathIsNotFoundThere() throws Exception {
+    void aLookupDuringTheRemovalOfAFileReportsItAbsent() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         fixture.manifest.delete(A, 2);
         FutureTask<LocalFiles.Presence> found = new FutureTask<>(() -> store.lookUp(FIRST));
@@ -358,7 +365,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void aFileThatAProgramHasReplacedToRegisterAnotherNoLongerCountsAsPublished() throws Exception {
+    void aFileOverwrittenForAnInPlaceRegistrationNoLongerCountsAsPublished() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         replaceByRename(TWO);
         store.keepPlaced(A).close();
@@ -368,7 +375,7 @@ final class ClaimsTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aFileThatIsRegisteredInPlaceDoesNotRelyOnTheCopyOfAnEarlierPut(boolean hasLinks) throws Exception {
+    void registeringInPlaceReplacesACorruptKeptCopyFromAnEarlierPut(boolean hasLinks) throws Exception {
         if (!hasLinks) {
             disk.refuseLinks();
         }
@@ -405,7 +412,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void anEmptyingThatTheJournalCannotForgetSaysSo() throws Exception {
+    void emptyingTheTrashFailsAndAsksForARetryIfTheJournalCannotBeCompacted() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         fixture.manifest.delete(A, 2);
         store.remove(List.of(A));
@@ -419,7 +426,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void aLossIsDurableBeforeASnapshotEndsItsReplay() throws Exception {
+    void anUnpublishedVersionRecordedAsReplacedIsStillInTheTrashAfterAPowerLoss() throws Exception {
         hold(FIRST, ONE);
         fixture.scheduler.executeWith(task -> {});
         apply(FIRST);
@@ -432,7 +439,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void newAttributesNeedANewHashOfAnUnpublishedFile() throws Exception {
+    void anUnpublishedFileMustBeHashedAgainAfterItsAttributesChange() throws Exception {
         apply(FIRST);
         hold(FIRST, ONE);
         assertThat(store.isPublishable(FIRST)).isTrue();
@@ -444,7 +451,8 @@ final class ClaimsTest {
 
     @ParameterizedTest
     @CsvSource({"1, true", "1, false", "9, true", "9, false"})
-    void afterASnapshotAHashCountsOnlyIfTheAttributesAreOlder(int changedAt, boolean isOwn) throws Exception {
+    void afterASnapshotInstallAKeptFileIsPublishableOnlyIfHashedSinceItsLastAttributeChange(
+            int changedAt, boolean isOwn) throws Exception {
         apply(FIRST);
         hold(FIRST, ONE);
         FileEntry current = new FileEntry(
@@ -464,7 +472,7 @@ final class ClaimsTest {
     }
 
     @Test
-    void eachChangeOfWhatCanBePublishedIsAnEvent() throws Exception {
+    void theWatcherIsNotifiedWheneverAKeptFileBecomesPublishableOrUnpublishable() throws Exception {
         apply(FIRST);
         List<Boolean> events = new ArrayList<>();
         store.watchKept(path -> events.add(store.isPublishable(FIRST)));
@@ -472,11 +480,11 @@ final class ClaimsTest {
         store.doubt(A, FIRST.sha256());
         store.hashAndPromise(FIRST, bytes -> {});
 
-        assertThat(events).containsExactly(true, false, true, true); // the last one is the promise
+        assertThat(events).containsExactly(true, false, true, true); // the promise causes the last event
     }
 
     @Test
-    void aFailedPutLeavesTheDigestsOfEqualFilesAndNoOthers() throws Exception {
+    void aFailedPutDeletesItsStoredDigestsUnlessAPublishedFileHasTheSameContent() throws Exception {
         FileEntry published = fixture.pull(store, "a", LARGE, 1);
         disk.failReads(name -> name.contains(Names.DIGESTS));
         disk.failWhen(
@@ -489,9 +497,12 @@ final class ClaimsTest {
         assertThat(disk.list(Names.DIGESTS)).containsExactly(published.sha256().hex());
     }
 
-    /** The links in {@code partial/} have numbers, which begin anew in each process. */
+    /**
+     * Temporary links in {@code partial/} are numbered from 1 in each process, so leftover links could collide with new
+     * ones.
+     */
     @Test
-    void aStartFinishesAChangeWhoseLinksTheLastProcessHasLeft() throws Exception {
+    void crashRecoveryKeepsAChangeAtomicDespiteLeftoverTemporaryLinks() throws Exception {
         List<FileEntry> change = List.of(entry("a", TWO, 3), entry("b", TWO, 3));
         fixture.pull(store, "a", ONE, 1);
         fixture.pull(store, "b", ONE, 2);
@@ -519,9 +530,11 @@ final class ClaimsTest {
         }
     }
 
-    /** A switch can be one entry ahead of the index in its record, so the next start hears its delete as a new one. */
+    /**
+     * The journal can record a delete under the previous log index, so after a restart the replayed delete looks new.
+     */
     @Test
-    void aReplayedDeleteLeavesTheEqualFileThatAUserHasPlacedSince() throws Exception {
+    void aReplayedDeleteDoesNotRemoveAnIdenticalFileThatAUserHasSinceCreated() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         fixture.manifest.delete(A, 2);
         fixture.manifest.applyUpTo(1);
@@ -539,9 +552,9 @@ final class ClaimsTest {
         assertThat(disk.bytes("a")).isEqualTo(ONE);
     }
 
-    /** Builds up to 0.4.0 write no mark for the old path of a moved file. */
+    /** Builds up to 0.4.0 do not record that a removed path was the source of a move, so the store must infer it. */
     @Test
-    void aMoveInTheJournalOfAnOlderBuildIsNoLoss() throws Exception {
+    void aMoveJournaledByAnOlderBuildDoesNotPutTheOldPathInTheTrash() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         PublishedFile moved =
                 new PublishedFile(entry("b", ONE, 2), store.published(A).stamp(), false);
@@ -557,7 +570,7 @@ final class ClaimsTest {
         assertThat(trash()).isEmpty();
     }
 
-    /** A collection looks at each waiting file, and there may be 100,000 of them. */
+    /** A collection can be slow, because it examines each kept file, and there may be 100,000 of them. */
     @Test
     void theThreadThatAppliesTheLogNeverWaitsForACollection() throws Exception {
         hold(FIRST, ONE);

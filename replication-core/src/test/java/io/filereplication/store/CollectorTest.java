@@ -24,8 +24,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * When a kept file may be deleted. A model of the collector lost files each time that one of its rules was left out. Each test is one of
- * these cases: a node says that it holds a file, and a registration that relies on the file comes later.
+ * Tests when the collector may delete a kept file. In the typical case, a node promises to hold a file, and the
+ * registration that relies on the promise arrives later.
  */
 final class CollectorTest {
     private static final FilePath A = FilePath.of("a");
@@ -53,8 +53,11 @@ final class CollectorTest {
         assertThat(isKept()).isFalse();
     }
 
-    /** Publishes and deletes a file, and then waits until only a promise keeps its bytes. */
-    private void deletedLongAgo() throws Exception {
+    /**
+     * Publishes and deletes a file, and advances the clock past the trash's retention time, so that only a promise
+     * protects the file.
+     */
+    private void publishDeleteAndExpire() throws Exception {
         fixture.pull(store, "a", CONTENT, 1);
         fixture.manifest.delete(A, 2);
         store.remove(List.of(A));
@@ -63,15 +66,18 @@ final class CollectorTest {
 
     /** A promise lasts until its round is over. */
     @Test
-    void sparesWhatWasPromisedInThePresentRound() throws Exception {
-        deletedLongAgo();
+    void keepsAPromisedFileUntilTheCurrentRoundEnds() throws Exception {
+        publishDeleteAndExpire();
         assertIsKeptUntilRound(3);
     }
 
-    /** An operator may accept the manifest before this process knows in which round the last one made its promises. */
+    /**
+     * An operator may accept the manifest early. Until its writer session opens, this process does not know how long
+     * the previous process's promises last.
+     */
     @Test
-    void deletesNothingBeforeTheSessionIsOpenAlsoIfTheManifestIsAccepted() throws Exception {
-        deletedLongAgo();
+    void deletesNothingBeforeTheWriterSessionIsOpenEvenIfAnOperatorAcceptsTheManifest() throws Exception {
+        publishDeleteAndExpire();
         store.close();
         disk = disk.kill();
         store = fixture.open(disk);
@@ -82,9 +88,9 @@ final class CollectorTest {
         assertIsKeptUntilRound(3);
     }
 
-    /** The new process does not know the promises of the last one. */
+    /** Promises are not stored on the disk, so after a restart every kept file may have been promised. */
     @Test
-    void sparesWhateverAnEarlierProcessKeptUntilTheRoundOfTheOpeningIsOver() throws Exception {
+    void keepsFilesFromBeforeARestartUntilTheCurrentRoundEnds() throws Exception {
         var unused = put(store, "a", CONTENT);
         disk = disk.kill();
         start();
@@ -93,7 +99,7 @@ final class CollectorTest {
 
     /** A member has received a file for a put that is not registered yet. The promise outlives the process that made it. */
     @Test
-    void sparesAReceivedFileThatTheLastProcessHasPromised() throws Exception {
+    void keepsAPromisedFileAcrossAPowerLossUntilItsRoundEnds() throws Exception {
         FileEntry file = entry("a", CONTENT, 1);
         store.keep(List.of(StoreFixture.receive(store, file, CONTENT)));
         assertThat(hold(file)).isEqualTo(2);
@@ -102,24 +108,24 @@ final class CollectorTest {
         assertIsKeptUntilRound(3);
     }
 
-    /** A put counts this node as a holder in each round that it tries, and may have no other holder. */
+    /** A running put counts its local copy in every round in which it retries, and that copy may be the only one. */
     @Test
-    void sparesTheBytesOfAPutThatAnEqualPutHasPublishedMeanwhile() throws Exception {
-        PendingFile slow = put(store, "a", CONTENT);
-        deletedLongAgo();
+    void keepsTheFileOfAPendingPutWhileAnIdenticalFileIsPublishedAndDeleted() throws Exception {
+        PendingFile pendingPut = put(store, "a", CONTENT);
+        publishDeleteAndExpire();
         fixture.manifest.round(3);
         store.collect();
         assertThat(isKept()).isTrue();
 
         FileEntry registered = entry("a", CONTENT, 3);
         fixture.manifest.register(registered);
-        slow.close();
-        var unused = StoreFixture.publish(store, registered, new byte[0]); // no peer has the bytes
+        pendingPut.close();
+        var unused = StoreFixture.publish(store, registered, new byte[0]); // must use the local copy
         assertThat(disk.bytes("a")).isEqualTo(CONTENT);
     }
 
     @Test
-    void theLastOfTwoEqualPutsDeletesTheSpareCopy() throws Exception {
+    void theKeptCopyIsDeletedOnceTwoIdenticalPutsHaveBothClosed() throws Exception {
         PendingFile first = put(store, "a", CONTENT);
         fixture.pull(store, "a", CONTENT, 1);
         put(store, "a", CONTENT).close();
@@ -128,15 +134,15 @@ final class CollectorTest {
     }
 
     @Test
-    void aPutThatEndsDuringADeleteOfItsBytesLeavesThemToTheTrash() throws Exception {
+    void aFileDeletedWhileAnIdenticalPutClosesCanStillBeRestored() throws Exception {
         FileEntry file = fixture.pull(store, "a", CONTENT, 1);
-        PendingFile equal = put(store, "a", CONTENT);
+        PendingFile identicalPut = put(store, "a", CONTENT);
         fixture.beforeRound = () -> {
             fixture.manifest.delete(A, 2);
             assertThatCode(() -> store.remove(List.of(A))).doesNotThrowAnyException();
             fixture.manifest.round(3);
         };
-        equal.close();
+        identicalPut.close();
         assertCanBeRestored(file);
     }
 
@@ -146,9 +152,11 @@ final class CollectorTest {
         assertThat(store.deleted("")).extracting(DeletedFile::entry).containsExactly(file);
     }
 
-    /** The file was registered and deleted while this node was down. The log says so when it is replayed. */
+    /**
+     * The file was registered and deleted while this node was down. The node learns of both when it replays the log.
+     */
     @Test
-    void aHeldFileThatWasDeletedBeforeThisNodeKnewItCanBeRestored() throws Exception {
+    void aPromisedFileThatWasRegisteredAndDeletedWhileTheNodeWasDownCanBeRestored() throws Exception {
         FileEntry file = entry("a", CONTENT, 1);
         store.keep(List.of(StoreFixture.receive(store, file, CONTENT)));
         assertThat(hold(file)).isEqualTo(2);
@@ -168,7 +176,7 @@ final class CollectorTest {
         assertIsKeptUntilRound(fixture.manifest.round() + 1);
     }
 
-    /** The rest of its change has not arrived yet, so the file has no path. */
+    /** The file is still unpublished because the other files of its change have not arrived. */
     @Test
     void aFileThatIsDeletedBeforeItIsPublishedCanBeRestored() throws Exception {
         FileEntry file = entry("a", CONTENT, 1);
@@ -181,9 +189,9 @@ final class CollectorTest {
         assertCanBeRestored(file);
     }
 
-    /** On a full disk, hundreds of files may be refused in a second. */
+    /** On a full disk, hundreds of files may be rejected in a second. */
     @Test
-    void refusedFilesLeaveNoTraceAndStartAtMostOneCollectionPerSecond() throws Exception {
+    void filesRejectedForLackOfSpaceLeaveNoPartialFileAndTriggerAtMostOneCollectionPerSecond() throws Exception {
         store.close();
         CountingDisk counted = new CountingDisk(new MemoryDisk(1 << 20));
         store = fixture.start(counted);
@@ -209,7 +217,7 @@ final class CollectorTest {
 
     /** Nobody has registered the received file, and nobody relies on it. */
     @Test
-    void deletesAReceivedFileThatNobodyWants() throws Exception {
+    void deletesAReceivedFileThatIsNeitherRegisteredNorPromised() throws Exception {
         store.keep(List.of(StoreFixture.receive(store, entry("a", CONTENT, 1), CONTENT)));
         store.collect();
         assertThat(disk.list(Names.PARTIAL)).isEmpty();
@@ -229,8 +237,8 @@ final class CollectorTest {
 
     /** While the log is replayed or a snapshot is installed, the manifest does not have the newest entries. */
     @Test
-    void collectsNothingWhileTheManifestIsNotSettled() throws Exception {
-        deletedLongAgo();
+    void deletesNothingWhileTheManifestIsLoading() throws Exception {
+        publishDeleteAndExpire();
         fixture.manifest.round(3);
         fixture.manifest.settle(false);
         store.collect();
@@ -242,7 +250,7 @@ final class CollectorTest {
     }
 
     /** Runs {@code event} while the collector looks up the path in the manifest. */
-    private void whileAsked(Runnable event) {
+    private void duringManifestLookup(Runnable event) {
         fixture.manifest.onGet(path -> {
             if (path.equals(A)) {
                 fixture.manifest.onGet(null);
@@ -264,29 +272,29 @@ final class CollectorTest {
 
     /** The file is promised again after the collector has chosen it. */
     @Test
-    void sparesWhatIsPromisedAgainAtTheLastMoment() throws Exception {
-        deletedLongAgo();
+    void keepsAFileThatIsPromisedAgainDuringTheCollection() throws Exception {
+        publishDeleteAndExpire();
         fixture.manifest.round(3);
-        whileAsked(() -> assertThat(hold(entry("a", CONTENT, 1))).isEqualTo(3));
+        duringManifestLookup(() -> assertThat(hold(entry("a", CONTENT, 1))).isEqualTo(3));
         assertIsKeptUntilRound(4);
     }
 
     /** The put that has just registered the file again counted on this copy. */
     @Test
-    void sparesWhatIsRegisteredAgainAtTheLastMoment() throws Exception {
-        deletedLongAgo();
+    void keepsAFileThatIsRegisteredAgainDuringTheCollection() throws Exception {
+        publishDeleteAndExpire();
         fixture.manifest.round(3);
-        whileAsked(() -> fixture.manifest.register(entry("a", CONTENT, 3)));
+        duringManifestLookup(() -> fixture.manifest.register(entry("a", CONTENT, 3)));
         store.collect();
         assertThat(isKept()).isTrue();
     }
 
     /** The round ends and the file is registered again while the collector reads the manifest. */
     @Test
-    void comparesWithTheRoundThatItReadBeforeItAskedTheManifest() throws Exception {
-        deletedLongAgo();
+    void keepsAFileIfItIsRegisteredAgainAndTheRoundEndsDuringTheCollection() throws Exception {
+        publishDeleteAndExpire();
         FileEntry again = entry("a", CONTENT, 3);
-        whileAsked(() -> {
+        duringManifestLookup(() -> {
             fixture.manifest.register(again);
             fixture.manifest.round(3);
         });
@@ -296,9 +304,9 @@ final class CollectorTest {
         assertThat(isKept()).as("missing here").isTrue();
     }
 
-    /** The put of this process is neither registered nor refused yet. */
+    /** The put is still waiting for the result of its log entry. */
     @Test
-    void sparesTheBytesOfAPutThatIsNotDecided() throws Exception {
+    void keepsTheFileOfAPendingPutUntilThePutIsClosed() throws Exception {
         PendingFile put = put(store, "a", CONTENT);
         fixture.manifest.round(9);
         store.collect();
@@ -309,7 +317,7 @@ final class CollectorTest {
 
     /** During the switch, the journal still lists the file as published, so its kept copy looks superfluous. */
     @Test
-    void sparesTheCopyOfAFileThatIsLosingItsPath() throws Exception {
+    void keepsTheBytesOfAFileThatIsRegisteredAgainWhileItIsBeingRemoved() throws Exception {
         FileEntry again = entry("a", CONTENT, 3);
         fixture.pull(store, "a", CONTENT, 1);
         PendingFile put = put(store, "a", CONTENT);
@@ -333,7 +341,7 @@ final class CollectorTest {
 
     /** An unused kept file can have the content of a registered file that is missing here. */
     @Test
-    void sparesWhatAMissingFileNeeds() throws Exception {
+    void keepsAFileThatIsRegisteredButNotYetPublished() throws Exception {
         var unused = put(store, "a", CONTENT);
         disk = disk.kill();
         start();
@@ -348,8 +356,8 @@ final class CollectorTest {
 
     /** The collector requests the end of the round, because an old file is kept until then. */
     @Test
-    void asksForTheEndOfTheRoundAndCollectsAfterIt() throws Exception {
-        deletedLongAgo();
+    void requestsTheEndOfTheRoundOnceAndThenDeletesTheExpiredFile() throws Exception {
+        publishDeleteAndExpire();
         store.collect();
         store.collect();
         assertThat(fixture.scheduler.timers()).as("one request").isOne();

@@ -24,7 +24,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A switch replaces {@code a} and {@code b} and deletes {@code c}. Meanwhile it loses the kept file of {@code b}. */
+/**
+ * A switch replaces {@code a} and {@code b} and deletes {@code c}. During the switch, the new file for {@code b} is
+ * corrupted or deleted in {@code kept/}.
+ */
 final class LossDuringSwitchTest {
     private static final byte[] OLD = bytes("old");
     private static final byte[] NEW = bytes("new bytes");
@@ -41,7 +44,7 @@ final class LossDuringSwitchTest {
     private final FutureTask<Boolean> isIntact =
             new FutureTask<>(() -> store.hashAndPromise(B, bytes -> {}) != HashedCopy.NONE);
     private String awaitedStep;
-    private ThrowingCallable loss;
+    private ThrowingCallable injectedFault;
 
     @BeforeEach
     void prepareChange() throws StorageException {
@@ -80,7 +83,7 @@ final class LossDuringSwitchTest {
     }
 
     @Test
-    void aChangeThatHasLostAFileIsNotContinuedAfterAPowerLoss() throws Exception {
+    void aChangeAbortedForAMissingFileIsNotResumedAfterAPowerLoss() throws Exception {
         after(RECORD, () -> disk.delete(KEPT_B));
         change();
         disk = disk.losePower();
@@ -91,7 +94,7 @@ final class LossDuringSwitchTest {
     }
 
     @Test
-    void damageThatIsFoundAfterTheFirstRenameCountsAsDamageOfThePublishedFile() throws Exception {
+    void damageFoundAfterTheFirstRenameLetsTheChangeCompleteAndRequestsARepair() throws Exception {
         after(FIRST_RENAME, this::findDamage);
         change();
 
@@ -103,7 +106,7 @@ final class LossDuringSwitchTest {
     }
 
     @Test
-    void aFileThatGetsItsPathInDoubtIsNeverTrusted() throws Exception {
+    void aFileFoundCorruptWhileBeingPublishedIsNotServedEvenAfterAPowerLoss() throws Exception {
         List<PublishedFile> states = new ArrayList<>();
         store.watchPublished(path -> {
             if (path.equals(B.path())) {
@@ -120,7 +123,7 @@ final class LossDuringSwitchTest {
     }
 
     @Test
-    void aDamagedFileThatBelongsToNoChangeIsLeftOut() throws Exception {
+    void publishingIndependentFilesSkipsOnlyTheDamagedOne() throws Exception {
         after(FIRST_RENAME, this::findDamage);
         store.publish(List.of(A, B));
 
@@ -142,13 +145,13 @@ final class LossDuringSwitchTest {
 
     private void after(String step, ThrowingCallable action) {
         awaitedStep = step;
-        loss = action;
+        injectedFault = action;
     }
 
     private void done(String step) {
         if (awaitedStep != null && step.startsWith(awaitedStep)) {
             awaitedStep = null;
-            assertThatCode(loss).doesNotThrowAnyException();
+            assertThatCode(injectedFault).doesNotThrowAnyException();
         }
     }
 

@@ -32,7 +32,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A received file waits in {@code kept/} for its path, and something else happens to it first. */
+/** Tests races, disk errors and restarts between receiving a file into {@code kept/} and publishing it. */
 @Timeout(20)
 final class ReceivedFileTest {
     private final StoreFixture fixture = new StoreFixture();
@@ -45,10 +45,12 @@ final class ReceivedFileTest {
         assertThat(store.keep(List.of(receive(store, file, bytes)))).containsExactly(Optional.empty());
     }
 
-    /** A put finds that the content was received already. At this moment, the received file gets its path. */
+    /**
+     * A put finds a received file with the same content in {@code kept/}, just as another thread publishes that file.
+     */
     @Test
     void aPutSucceedsWhileTheSameFileIsPublished() throws Exception {
-        CountDownLatch isDue = new CountDownLatch(1);
+        CountDownLatch journalSynced = new CountDownLatch(1);
         CountDownLatch mayRename = new CountDownLatch(1);
         Thread[] publisher = {null};
         Store store = fixture.start(new CountingDisk(disk) {
@@ -56,7 +58,7 @@ final class ReceivedFileTest {
             public void sync(String name) throws StorageException {
                 super.sync(name);
                 if (Thread.currentThread() == publisher[0] && name.contains("journal")) {
-                    isDue.countDown();
+                    journalSynced.countDown();
                     try {
                         mayRename.await();
                     } catch (InterruptedException e) {
@@ -68,7 +70,7 @@ final class ReceivedFileTest {
         keep(store, entry, content);
         publisher[0] = new Thread(() -> store.publish(List.of(entry)));
         publisher[0].start();
-        isDue.await();
+        journalSynced.await();
         FutureTask<PendingFile> putting = new FutureTask<>(() -> put(store, "a", content));
         Thread putter = new Thread(putting);
         putter.start();
@@ -82,9 +84,9 @@ final class ReceivedFileTest {
         assertThat(store.lookUp(entry)).as("the journal has the file's stamp").isEqualTo(LocalFiles.Presence.HERE);
     }
 
-    /** The disk is full when the file gets its path, and still full at the next start. */
+    /** The disk is full when the file is to be published, and still full at the next start. */
     @Test
-    void aNodeStartsIfTheDiskRefusesToFinishTheSwitch() throws Exception {
+    void theStoreOpensEvenIfAFullDiskPreventsFinishingAnInterruptedPublish() throws Exception {
         Store store = fixture.start(disk);
         keep(store, entry, content);
         disk.failWhen(Kind.NO_ROOM, step -> step.startsWith("rename"));
@@ -97,7 +99,10 @@ final class ReceivedFileTest {
         restarted.close();
     }
 
-    /** Returns the disk of an earlier build that ended after the journal record, with the file still in {@code partial/}. */
+    /**
+     * Returns the disk of an earlier build that crashed after writing the journal record, with the file still in
+     * {@code partial/}.
+     */
     private MemoryDisk unfinishedSwitchOfAnEarlierBuild() throws StorageException {
         Store store = fixture.start(disk);
         keep(store, entry, content);
@@ -109,7 +114,7 @@ final class ReceivedFileTest {
     }
 
     @Test
-    void finishesTheSwitchOfAnEarlierBuild() throws Exception {
+    void startupFinishesAnInterruptedPublishOfAnOlderBuild() throws Exception {
         MemoryDisk next = unfinishedSwitchOfAnEarlierBuild();
 
         assertThat(fixture.open(next).lookUp(entry)).isEqualTo(LocalFiles.Presence.HERE);
@@ -118,7 +123,7 @@ final class ReceivedFileTest {
     }
 
     @Test
-    void aNodeStartsIfTheDiskRefusesToFinishTheSwitchOfAnEarlierBuild() throws Exception {
+    void theStoreOpensEvenIfAFullDiskPreventsFinishingAnOlderBuildsPublish() throws Exception {
         MemoryDisk next = unfinishedSwitchOfAnEarlierBuild();
         next.failWhen(Kind.NO_ROOM, step -> step.startsWith("rename"));
         Store restarted = fixture.start(next);
@@ -129,10 +134,10 @@ final class ReceivedFileTest {
         assertThat(StoreFixture.publish(restarted, entry, content).result()).isEqualTo(Result.PUBLISHED);
     }
 
-    /** A pull has opened a bad kept file, or has found none. At this moment, a put keeps the same content. */
+    /** A put stores a good copy just after a pull has opened the corrupt kept file, or has found it missing. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aGoodCopyIsNotDeletedInPlaceOfTheBadOneThatItHasReplaced(boolean isGone) throws Exception {
+    void aGoodCopyThatReplacesACorruptFileDuringVerificationIsNotDeleted(boolean isGone) throws Exception {
         String name = Names.inKept(Names.of(entry));
         keep(fixture.start(disk), entry, content);
         MemoryDisk next = disk.kill();
@@ -162,7 +167,7 @@ final class ReceivedFileTest {
 
     /** After a restart, a pull hashes a kept file while the application repeats its put. */
     @Test
-    void aKeptFileThatAPutHasReplacedDuringItsHashCanBeRead() throws Exception {
+    void aKeptFileIsStillServedIfAPutReplacesItWhileItIsBeingHashed() throws Exception {
         String name = Names.inKept(Names.of(entry));
         keep(fixture.start(disk), entry, content);
         AtomicReference<Store> putsOnce = new AtomicReference<>();
@@ -183,9 +188,9 @@ final class ReceivedFileTest {
         assertThat(StoreFixture.served(store, entry)).isEqualTo(content);
     }
 
-    /** A holder finds the file at its path. At this moment, the file is deleted and the round ends. */
+    /** The file is deleted and the round ends just after a hold request has found the published file. */
     @Test
-    void aPublishedFileIsNotPromisedForARoundInWhichItMayBeCollected() throws Exception {
+    void aFileThatIsDeletedDuringAHoldRequestIsNotPromised() throws Exception {
         AtomicReference<Store> removesOnce = new AtomicReference<>();
         Store store = fixture.start(new CountingDisk(disk) {
             @Override
@@ -235,9 +240,12 @@ final class ReceivedFileTest {
                 .containsExactly(Result.PUBLISHED);
     }
 
-    /** The file was received again for a path that had lost it. A newer one takes the path first. */
+    /**
+     * The file vanished from the disk and was fetched again as a repair, but a newer version is published before the
+     * repair completes.
+     */
     @Test
-    void aReceivedFileThatIsReplacedBeforeItGetsItsPathCanBeRestoredAfterARestart() throws Exception {
+    void aReceivedFileThatIsReplacedBeforeItIsPublishedCanBeRestoredAfterARestart() throws Exception {
         Store store = fixture.start(disk);
         fixture.manifest.register(entry);
         StoreFixture.publish(store, entry, content);
@@ -259,7 +267,7 @@ final class ReceivedFileTest {
 
     /** Operators may delete kept files to free space. The change then needs a new copy. */
     @Test
-    void aWaitingFileThatSomebodyHasDeletedIsNoLongerKept() throws Exception {
+    void aReceivedFileThatAnOperatorDeletesMustBeReceivedAgainBeforeItIsPublished() throws Exception {
         Store store = fixture.start(disk);
         keep(store, entry, content);
         assertThat(disk.delete(Names.inKept(Names.of(entry)))).isTrue();
@@ -271,9 +279,9 @@ final class ReceivedFileTest {
         assertThat(disk.bytes("a")).isEqualTo(content);
     }
 
-    /** The file was deleted from the manifest before it got its path, and an operator has deleted the bytes, too. */
+    /** The file was deleted from the manifest before it was published, and an operator has deleted the bytes, too. */
     @Test
-    void aReceivedFileThatSomebodyHasDeletedDoesNotStopTheCollection() throws Exception {
+    void garbageCollectionContinuesIfAnOperatorHasDeletedAReceivedFile() throws Exception {
         Store store = fixture.start(disk);
         keep(store, entry, content);
         FileEntry unwanted = entry("b", content, 2);
@@ -287,7 +295,7 @@ final class ReceivedFileTest {
 
     /** A large file that waits for other files of its change is hashed after a restart, but not written again. */
     @Test
-    void aWaitingLargeFileIsNotWrittenAgainAfterARestart() throws Exception {
+    void aReceivedButUnpublishedLargeFileIsNotWrittenAgainAfterARestart() throws Exception {
         byte[] large = bytes(3 * PrefixDigests.CHUNK_BYTES, 1);
         FileEntry waiting = entry("large", large, 1);
         Store store = fixture.start(disk);

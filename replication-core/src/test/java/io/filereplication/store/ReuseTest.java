@@ -40,7 +40,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A node takes a large content from another path of its disk. Each test begins with {@code a} published. */
+/**
+ * Tests that a node links or copies a large file from another local path instead of fetching it. Each test starts with
+ * the file {@code a} published.
+ */
 final class ReuseTest {
     private static final byte[] LARGE = bytes(PrefixDigests.CHUNK_BYTES + 17, 1);
     private static final byte[] OTHER = bytes(PrefixDigests.CHUNK_BYTES + 17, 2);
@@ -88,7 +91,7 @@ final class ReuseTest {
         fixture.manifest.applyUpTo(9);
     }
 
-    /** Does what a pull does, without a peer. Returns false if bytes are missing. */
+    /** Simulates a pull that has no peer. Returns false if the store cannot supply the bytes from local files. */
     private boolean receive(FileEntry entry) throws StorageException {
         try (PartialFile file = store.receive(entry)) {
             if (file.digests() == null) {
@@ -137,7 +140,10 @@ final class ReuseTest {
         assertThat(inodes).doesNotHaveDuplicates();
     }
 
-    /** Opens the file on another thread, while this thread pauses in a call of the disk until the reader has ended or waits for a lock. */
+    /**
+     * Opens the file on another thread in the middle of a disk operation. Returns once that thread has finished or is
+     * blocked on a lock.
+     */
     private Future<Boolean> openMeanwhile(MemoryDisk paused, FileEntry entry) {
         FutureTask<Boolean> isOpened = new FutureTask<>(() -> {
             if (store.open(entry.path(), entry.sha256(), entry.sizeBytes()) instanceof Opening.Opened opened) {
@@ -161,7 +167,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aHeldFileCanBeOpenedAtEachStepOfItsCopyAndItsSwitch() throws Exception {
+    void aPromisedFileIsReadableAtEveryStepOfBeingCopiedAndPublished() throws Exception {
         assertThat(hold(B)).isTrue();
         List<Future<Boolean>> readers = new ArrayList<>();
         disk.watch(new MemoryDisk.Watcher() {
@@ -183,7 +189,10 @@ final class ReuseTest {
         assertThat(opened).containsOnly(true);
     }
 
-    /** A hash would notice the flipped bit. The scrub finds it at the new path, as it would have at the old one. */
+    /**
+     * The move succeeds despite the flipped bit, which proves that the file was not hashed. The periodic scrub detects
+     * such damage later.
+     */
     @Test
     void aMoveNeitherCopiesNorHashes() throws Exception {
         disk.rot("a", 5);
@@ -195,7 +204,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aSwapKeepsBothInodes() throws Exception {
+    void swappingTwoFilesReusesBothInodes() throws Exception {
         fixture.pull(store, "b", OTHER, 1);
         long inodeOfB = inode("b");
         FileEntry newA = entry("a", OTHER, 2);
@@ -216,7 +225,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aSmallFileIsFetched() throws Exception {
+    void aSmallFileIsFetchedEvenIfAnotherLocalPathHasItsContent() throws Exception {
         byte[] small = bytes(PrefixDigests.CHUNK_BYTES, 3);
         fixture.pull(store, "s", small, 2);
 
@@ -225,7 +234,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aPromiseSurvivesTheDeleteOfTheSourceAndAPowerLoss() throws Exception {
+    void aPromisedHardLinkSurvivesAPowerLossAndTheDeletionOfItsSource() throws Exception {
         assertThat(hold(B)).isTrue();
         disk = disk.losePower();
         disk.remove(A.path());
@@ -236,9 +245,12 @@ final class ReuseTest {
         assertThat(receive(B)).isTrue();
     }
 
-    /** The manifest is ahead: a copy and a later delete look like a move to the pull. */
+    /**
+     * The manifest already contains a copy and the later delete of its source, so the pull mistakes the copy for a
+     * move.
+     */
     @Test
-    void aSwitchRejectsALinkWhoseSourceStays() throws Exception {
+    void aHardLinkIsCopiedBeforePublishingIfItsSourceStaysPublished() throws Exception {
         register(B);
         assertThat(receive(B)).isTrue();
 
@@ -250,9 +262,9 @@ final class ReuseTest {
         assertSeparateAndIntact("a", "b");
     }
 
-    /** Without the journal, nothing says that {@code a} has the inode of the kept file. */
+    /** After the journal is lost, the store does not know that the kept file is a hard link to {@code a}. */
     @Test
-    void aLinkWhoseSourceTheJournalHasForgottenIsCopied() throws Exception {
+    void aHardLinkIsCopiedBeforePublishingIfTheJournalWasLost() throws Exception {
         assertThat(hold(B)).isTrue();
         store.close();
         disk = disk.kill();
@@ -273,7 +285,7 @@ final class ReuseTest {
 
     /** A power loss has undone the switch of a move. The new journal knows that {@code a} was deleted, but not that it still has its file. */
     @Test
-    void aLinkWhoseSourceTheJournalKnowsOnlyAsDeletedIsCopied() throws Exception {
+    void aHardLinkIsCopiedIfItsSourceIsJournaledAsDeletedButStillOnDisk() throws Exception {
         assertThat(hold(B)).isTrue();
         assertThat(hold(A)).isTrue();
         store.close();
@@ -314,7 +326,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aSwitchRejectsTheSecondLinkToOneInode() throws Exception {
+    void aChangeWithTwoLinksToOneInodeIsPostponedUntilOneIsCopied() throws Exception {
         store.keepLinked(A, B.path());
         store.keepLinked(A, C.path());
         register(B, C);
@@ -326,7 +338,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aFileThatIsReplacedByALinkDuringItsSwitchIsNotPublished() throws Exception {
+    void publishingFailsIfTheKeptFileIsConcurrentlyReplacedByAHardLink() throws Exception {
         register(B, C);
         assertThat(receive(B) && receive(C)).isTrue();
         disk.watch(new MemoryDisk.Watcher() {
@@ -351,7 +363,7 @@ final class ReuseTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aLinkThatWasHashedForItsPutIsNotReplacedByAFileThatLosesItsPath(boolean restarts) throws Exception {
+    void aVerifiedLinkIsNotReplacedByACorruptDuplicateThatIsBeingDeleted(boolean restarts) throws Exception {
         assertThat(store.hashAndPromise(B, bytes -> {})).isNotEqualTo(HashedCopy.NONE);
         assertThat(store.promise(List.of(B), Evidence.VERIFIED_FOR_PUT).get(0)).isInstanceOf(Promised.class);
         FileEntry x = fixture.pull(store, "x", LARGE, 1);
@@ -372,7 +384,7 @@ final class ReuseTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void equalFilesAreMovedWithoutACopyWhileAnotherOneStays(boolean isOrigin) throws Exception {
+    void identicalFilesAreMovedWithoutCopyingEvenIfAThirdDuplicateStaysPublished(boolean isOrigin) throws Exception {
         FileEntry x = fixture.pull(store, "x", LARGE, 1);
         FileEntry y = fixture.pull(store, "y", LARGE, 1);
         List<Long> inodes = List.of(inode("x"), inode("y"));
@@ -406,7 +418,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aPutAtTheOldPathOfAMovedFileKeepsItsOwnBytes() throws Exception {
+    void aPutAtTheOldPathOfAMovedFileGetsItsOwnInode() throws Exception {
         move(A, B);
         StoreFixture.put(store, "a", LARGE);
         register(A, B);
@@ -416,7 +428,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aRemovedFileIsASourceAlsoAfterARestart() throws Exception {
+    void aDeletedFilesInodeIsReusedForTheSameContentEvenAfterARestart() throws Exception {
         register();
         store.remove(List.of(A.path()));
         restart();
@@ -426,7 +438,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aFileThatIsBeingRegisteredInPlaceIsNoSource() throws Exception {
+    void aFileThatIsBeingRegisteredInPlaceIsNotReusedForAnotherPath() throws Exception {
         disk.place(FilePath.of("placed"), OTHER);
         try (PendingFile unused = store.keepPlaced(FilePath.of("placed"))) {
             assertThat(hold(entry("b", OTHER, 2))).isFalse();
@@ -434,7 +446,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aDiskWithoutHardLinksCopies() throws Exception {
+    void localContentIsCopiedIfTheDiskHasNoHardLinks() throws Exception {
         disk.refuseLinks();
         assertThat(store.keepLinked(A, B.path())).isNull();
         copyAToB();
@@ -443,7 +455,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aMoveNeedsNoSpaceAndACopyWaitsForIt() throws Exception {
+    void onANearlyFullDiskACopyFailsButAMoveSucceeds() throws Exception {
         begin(new MemoryDisk(LARGE.length * 2L));
         assertThat(hold(B)).isTrue();
         register(A, B);
@@ -466,9 +478,12 @@ final class ReuseTest {
         assertSeparateAndIntact("a", "b");
     }
 
-    /** The caller then copies the bytes. Otherwise the node would publish the decayed file, and delete the good one as moved. */
+    /**
+     * The store must decline the link, so that the caller copies the bytes. Otherwise the node would publish the
+     * corrupt kept file, and delete the intact source of the move.
+     */
     @Test
-    void aMoveDoesNotRelyOnTheCopyOfAnEarlierPut() throws Exception {
+    void aMoveDoesNotReuseACorruptKeptCopyFromAnEarlierPut() throws Exception {
         store.keep(List.of(StoreFixture.receive(store, B, LARGE)));
         disk.rot(Names.inKept(Names.of(B)), 0);
 
@@ -476,7 +491,7 @@ final class ReuseTest {
     }
 
     @Test
-    void copiesArePostponedOnlyWhileAllOfThemFit() throws Exception {
+    void copyingIsDeferredOnlyWhileTheDiskHasSpaceForAllDeferredCopies() throws Exception {
         begin(new MemoryDisk(LARGE.length * 3L));
 
         assertThat(store.keepToCopy(A, B.path())).isNotNull();
@@ -484,7 +499,7 @@ final class ReuseTest {
     }
 
     @Test
-    void theOldPathOfAMovedFileTakesNoSpaceFromRestorableFiles() throws Exception {
+    void movingAFileEvictsNothingFromTheTrash() throws Exception {
         begin(new MemoryDisk(LARGE.length * 5L));
         FileEntry small = fixture.pull(store, "small", bytes("small"), 1);
         register(A);
@@ -497,10 +512,13 @@ final class ReuseTest {
         assertThat(store.deleted("")).extracting(file -> file.entry().path()).containsExactly(small.path());
     }
 
-    /** Both files have one creation time and one inode, and two switches. Only a move has registered the new path when the old one goes. */
+    /**
+     * A move and a restore to another path produce the same creation time and inode. The difference is that in a move,
+     * the new path is already registered when the old one is removed.
+     */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aMissedMoveLeavesTheTrashButARestoreAtAnotherPathDoesNot(boolean isMove) throws Exception {
+    void aRemovedFileGoesToTheTrashUnlessAScanFindsThatItWasMoved(boolean isMove) throws Exception {
         FileEntry target = entry("b", LARGE, 10);
         store.compared(List.of(A), isMove ? List.of(target) : List.of());
         register();
@@ -516,7 +534,7 @@ final class ReuseTest {
     }
 
     @Test
-    void theLinkOfARejectedMoveIsHashedOnceItsSourceIsDeleted() throws Exception {
+    void aLeftoverHardLinkMustBeHashedBeforeReuseOnceItsSourceIsDeleted() throws Exception {
         register(A);
         assertThat(hold(B)).isTrue();
         register(A, C);
@@ -551,7 +569,7 @@ final class ReuseTest {
     }
 
     @Test
-    void theNewPathWaitsWhileTheDiskCannotRemoveTheOldOne() throws Exception {
+    void aMoveDoesNotPublishTheNewPathUntilTheOldOneCanBeRemoved() throws Exception {
         register(B);
         assertThat(receive(B)).isTrue();
         disk.failWhen(StorageException.Kind.FAILED, step -> step.equals("delete a"));
@@ -563,10 +581,10 @@ final class ReuseTest {
         assertThat(disk.publishedPaths()).containsExactly(B.path());
     }
 
-    // Damage.
+    // Tests with corrupt files.
 
     @Test
-    void aDamagedSourceIsNotCopiedAndIsNoticed() throws Exception {
+    void aCorruptSourceIsNotCopiedAndIsMarkedForVerification() throws Exception {
         assertThat(hold(B)).isTrue();
         disk.rot("a", 5);
         register(A, B);
@@ -577,7 +595,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aSourceThatWasWrittenToIsNotMoved() throws Exception {
+    void aMoveFailsIfAnotherProgramHasModifiedTheSource() throws Exception {
         register(B);
         assertThat(receive(B)).isTrue();
         try (var out = disk.write("a")) {
@@ -590,7 +608,7 @@ final class ReuseTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aDamagedFileIsNotRepairedFromItsOwnOldName(boolean isReportedByPeer) throws Exception {
+    void aCorruptMovedFileIsNotRepairedFromAHardLinkToItself(boolean isReportedByPeer) throws Exception {
         move(A, B);
         disk.rot("b", 5);
         if (isReportedByPeer) {
@@ -603,7 +621,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aReportAboutALinkAlsoCastsDoubtOnItsSource() throws Exception {
+    void aCorruptionReportForAHardLinkAlsoPreventsReuseOfItsSource() throws Exception {
         assertThat(hold(B)).isTrue();
         disk.rot("a", 5);
         store.doubt(B.path(), B.sha256());
@@ -624,12 +642,12 @@ final class ReuseTest {
         assertSeparateAndIntact("a", "b");
     }
 
-    // Crashes.
+    // Tests of crash recovery.
 
     /** After each step, the process is killed or the power fails. The next process finishes without a peer. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void noCrashLosesAPromiseOrLetsTwoPathsShareAnInode(boolean isMove) throws Exception {
+    void aCrashDuringAMoveOrCopyNeitherLosesTheFileNorLeavesTwoPathsSharingAnInode(boolean isMove) throws Exception {
         store.parts.journal().renew();
         assertThat(hold(B)).isTrue();
         disk.settle();
@@ -670,9 +688,12 @@ final class ReuseTest {
         }
     }
 
-    // Recipes.
+    // Tests of building a concatenated file from local parts.
 
-    /** Holds the recipe of {@code a}, a small file and {@code a} again, and returns the entry of the result. */
+    /**
+     * Stores a recipe that concatenates {@code a}, a small file, and {@code a} again. Returns the entry of the
+     * concatenated file.
+     */
     private FileEntry holdRecipe() throws StorageException {
         byte[] small = bytes("a small part");
         FileEntry part = fixture.pull(store, "small", small, 2);
@@ -695,7 +716,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aFileIsBuiltFromItsPartsAlsoAfterTheirDelete() throws Exception {
+    void aConcatenatedFileIsBuiltFromLocalPartsEvenAfterTheyWereDeleted() throws Exception {
         FileEntry target = holdRecipe();
         register(target);
         store.remove(List.of(A.path(), FilePath.of("small")));
@@ -706,7 +727,7 @@ final class ReuseTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void aFileIsFetchedIfAPartIsMissingOrDamaged(boolean isMissing) throws Exception {
+    void aConcatenatedFileIsFetchedIfALocalPartIsMissingOrDamaged(boolean isMissing) throws Exception {
         FileEntry target = holdRecipe();
         if (isMissing) {
             disk.remove(FilePath.of("small"));
@@ -718,7 +739,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aFileWaitsForAPartThatIsStillOnItsWay() throws Exception {
+    void buildingAConcatenatedFileWaitsForAPartThatHasNotArrivedYet() throws Exception {
         FileEntry last = entry("last", OTHER, 2);
         FileEntry target = holdRecipe(largeAndOther(), A, last);
         fixture.scheduler.whileAsleep(pause -> {
@@ -731,27 +752,27 @@ final class ReuseTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void theWaitForAPartEndsWithTheCommitOrItsTimeout(boolean isCommitted) throws Exception {
+    void aConcatenationStopsWaitingForAMissingPartWhenItIsCommittedOrTimesOut(boolean isCommitted) throws Exception {
         FileEntry target = holdRecipe(largeAndOther(), A, entry("last", OTHER, 2));
         if (isCommitted) {
             register(target);
         }
-        long begun = fixture.scheduler.nanoTime();
+        long startNanos = fixture.scheduler.nanoTime();
 
         try (PartialFile arriving = store.receive(entry("last", OTHER, 2))) {
             assertThat(receive(target)).isFalse();
         }
-        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - begun))
+        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - startNanos))
                 .isEqualTo(isCommitted ? Duration.ZERO : Reuse.PARTS_TIMEOUT);
     }
 
     @Test
-    void aPartThatThisNodeDoesNotPullDelaysItsFileOnlyBriefly() throws Exception {
+    void aConcatenationWaitsOnlyBrieflyForAPartThatIsNotBeingDownloaded() throws Exception {
         FileEntry target = holdRecipe(largeAndOther(), A, entry("excluded", OTHER, 2));
-        long begun = fixture.scheduler.nanoTime();
+        long startNanos = fixture.scheduler.nanoTime();
 
         assertThat(receive(target)).isFalse();
-        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - begun)).isEqualTo(Reuse.IDLE_PART_TIMEOUT);
+        assertThat(Duration.ofNanos(fixture.scheduler.nanoTime() - startNanos)).isEqualTo(Reuse.IDLE_PART_TIMEOUT);
     }
 
     private static byte[] largeAndOther() {
@@ -762,7 +783,7 @@ final class ReuseTest {
     }
 
     @Test
-    void aBadRecipeHasNoParts() {
+    void parsingAnInvalidConcatenationRecipeReturnsNoParts() {
         byte[] recipe = Recipe.of(List.of(A, entry("small", bytes("x"), 2))).array();
         long size = LARGE.length + 1L;
         assertThat(Recipe.parse(ByteBuffer.wrap(recipe), size)).hasSize(2);

@@ -55,7 +55,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Promises of the store to the puller, to peers and to puts. The disk loses everything without an fsync. */
+/**
+ * Tests the store's guarantees to the puller, to peers and to puts. A simulated power loss discards everything that was
+ * not fsynced.
+ */
 final class StoreTest {
     private static final FilePath A = FilePath.of("d/a");
     private static final byte[] ONE = bytes(4_096, 1);
@@ -98,11 +101,11 @@ final class StoreTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void aLostVersionHasItsLastAttributesAlthoughTheWorkersAreLate(boolean isDeleted) throws Exception {
+    void aVersionInTheTrashHasItsLatestAttributesEvenIfBackgroundTasksAreDelayed(boolean isDeleted) throws Exception {
         FileEntry first = pull("d/a", ONE, 1);
         Attributes hot = Attributes.of(Map.of("tier", "hot"));
-        List<Runnable> late = new ArrayList<>();
-        fixture.scheduler.executeWith(late::add);
+        List<Runnable> delayedTasks = new ArrayList<>();
+        fixture.scheduler.executeWith(delayedTasks::add);
         store.attributesChanged(new FileEntry(
                 A,
                 first.sha256(),
@@ -122,7 +125,7 @@ final class StoreTest {
         fixture.manifest.round(fixture.manifest.round() + 1);
         store.collect();
         assertThat(kept()).isEmpty();
-        late.forEach(Runnable::run);
+        delayedTasks.forEach(Runnable::run);
         restart();
 
         assertThat(store.deleted(""))
@@ -130,7 +133,7 @@ final class StoreTest {
                 .containsExactly(hot);
     }
 
-    // Publishing
+    // Tests of publishing.
 
     @Test
     void publishesAFileDurablyAndServesIt() throws Exception {
@@ -158,7 +161,7 @@ final class StoreTest {
 
     /** Empty files are received, published and served. Two paths with the same content get two files. */
     @Test
-    void filesWithEqualContentsEachGetTheirPath() throws Exception {
+    void twoEmptyFilesAreBothPublishedAndServed() throws Exception {
         List<Whole> files = new ArrayList<>();
         List<FileEntry> entries = List.of(entry("a/_SUCCESS", new byte[0], 1), entry("b/_SUCCESS", new byte[0], 1));
         for (FileEntry entry : entries) {
@@ -173,9 +176,12 @@ final class StoreTest {
         }
     }
 
-    /** More names than {@link Names} remembers, with equal paths and with equal contents. */
+    /**
+     * Generates more names than the cache in {@link Names} holds: first for many paths with one content, then for many
+     * contents of one path.
+     */
     @Test
-    void differentPathsAndContentsNeverShareAName() {
+    void eachCombinationOfPathAndContentGetsADistinctInternalFileName() {
         assertThat(IntStream.range(0, 5_000)
                         .mapToObj(i -> Names.of(FilePath.of("p" + i), Sha256.OF_EMPTY))
                         .distinct()
@@ -190,7 +196,7 @@ final class StoreTest {
 
     /** Bytes of the right length are published only if their digest matches the entry. */
     @Test
-    void refusesToPublishBytesWhoseDigestIsNotTheEntrys() throws Exception {
+    void rejectsReceivedBytesWhoseDigestDoesNotMatchTheEntry() throws Exception {
         FileEntry entry = entry("d/a", ONE, 1);
         fixture.manifest.register(entry);
         PartialFile file = store.receive(entry);
@@ -201,9 +207,11 @@ final class StoreTest {
         assertThat(disk.published()).isEmpty();
     }
 
-    /** Two contents of a path are received into two files, and neither is the published one. */
+    /**
+     * Two new versions of one path are downloaded into separate partial files, and the published file is not touched.
+     */
     @Test
-    void receivesEachContentInAFileOfItsOwn() throws Exception {
+    void receivesEachVersionOfAPathIntoASeparatePartialFile() throws Exception {
         pull("d/a", ONE, 1);
         FileEntry second = entry("d/a", TWO, 2);
         fixture.manifest.register(second);
@@ -219,9 +227,9 @@ final class StoreTest {
         assertThat(disk.bytes("d/a")).isEqualTo(ONE);
     }
 
-    /** After a restart, a large file continues where it stopped. Its bytes must be hashed again. */
+    /** After a restart, the download of a large file resumes where it stopped. Its bytes must be hashed again. */
     @Test
-    void findsPartialBytesAgainAfterAKillAndKnowsNoDigests() throws Exception {
+    void aPartialDownloadSurvivesAKillButMustBeHashedAgain() throws Exception {
         FileEntry entry = entry("d/a", LARGE, 1);
         fixture.manifest.register(entry);
         PartialFile file = store.receive(entry);
@@ -239,9 +247,12 @@ final class StoreTest {
         assertThat(disk.list(Names.PARTIAL)).isEmpty();
     }
 
-    /** A change of many files waits for the last of them. A restart meanwhile does not fetch the others again. */
+    /**
+     * A multi-file change is published only when its last file has arrived. A restart in the meantime must not discard
+     * the files received so far.
+     */
     @Test
-    void aReceivedFileThatWaitsForItsChangeIsStillThereAfterAKill() throws Exception {
+    void aReceivedButUnpublishedFileSurvivesAKill() throws Exception {
         FileEntry entry = entry("d/a", ONE, 1);
         fixture.manifest.register(entry);
         assertThat(store.keep(List.of(receive(store, entry, ONE)))).containsExactly(Optional.empty());
@@ -257,7 +268,7 @@ final class StoreTest {
 
     /** An operator may delete kept files to free space. A put of the same content must write a new file. */
     @Test
-    void aKeptFileThatSomebodyHasDeletedIsWrittenAgain() throws Exception {
+    void aPutRewritesAKeptFileThatAnOperatorHasDeleted() throws Exception {
         try (PendingFile first = StoreFixture.put(store, A.value(), ONE)) {
             disk.delete(Names.KEPT + "/" + Names.of(A, first.sha256()));
             try (PendingFile second = StoreFixture.put(store, A.value(), ONE)) {
@@ -266,9 +277,9 @@ final class StoreTest {
         }
     }
 
-    /** The file is replaced after it was hashed, and before it gets its second name. */
+    /** The file is replaced after it was hashed, and before it is hard-linked into {@code kept/}. */
     @Test
-    void aFileThatIsReplacedWhileItIsKeptIsNotRegistered() throws Exception {
+    void anInPlaceRegistrationFailsIfTheFileIsReplacedAfterItWasHashed() throws Exception {
         store.close();
         disk = disk.kill();
         disk.place(A, ONE);
@@ -287,7 +298,7 @@ final class StoreTest {
 
     /** A file is published only if the manifest has its entry at this moment. The order of arrival does not matter. */
     @Test
-    void doesNotPublishWhatWasDeletedOrReplacedMeanwhile() throws Exception {
+    void doesNotPublishAVersionThatWasDeletedOrReplacedDuringItsDownload() throws Exception {
         FileEntry first = entry("d/a", ONE, 1);
         FileEntry second = entry("d/a", TWO, 2);
         Whole one = receive(store, first, ONE);
@@ -322,7 +333,7 @@ final class StoreTest {
 
     /** An operator may truncate a kept file to free space. */
     @Test
-    void aPutReplacesAKeptFileOfAnotherLength() throws Exception {
+    void aPutReplacesATruncatedKeptFile() throws Exception {
         var unused = put(store, "d/a", ONE);
         try (Disk.Writer out = disk.write(Names.inKept(kept().get(0)))) {
             out.truncate(1);
@@ -345,7 +356,7 @@ final class StoreTest {
      * A file becomes a directory, and a directory becomes a file, in one step. The old files need no separate delete.
      */
     @Test
-    void oldFilesMakeRoomForADirectoryOrAFile() throws Exception {
+    void publishingRemovesDeletedFilesWhenAFileBecomesADirectoryOrViceVersa() throws Exception {
         pull("x", ONE, 1);
         fixture.manifest.delete(FilePath.of("x"), 2);
         FileEntry below = entry("x/y/z", TWO, 3);
@@ -364,7 +375,7 @@ final class StoreTest {
 
     /** A file of another program is never deleted. */
     @Test
-    void keepsAForeignFileThatStoodInTheWay() throws Exception {
+    void preservesAnotherProgramsFileThatOccupiedARegisteredPath() throws Exception {
         disk.place(A, bytes("somebody's"));
         FileEntry entry = pull("d/a", ONE, 1);
         fixture.now = fixture.now.plus(Duration.ofDays(9));
@@ -377,7 +388,7 @@ final class StoreTest {
     }
 
     @Test
-    void aReaderKeepsItsContentWhileThePathIsReplacedAndRemoved() throws Exception {
+    void anOpenReaderStillReadsTheOldContentAfterThePathIsReplacedAndRemoved() throws Exception {
         FileEntry first = pull("d/a", ONE, 1);
         Opening opening = store.open(A, first.sha256(), first.sizeBytes());
         try (OpenFile file = ((Opening.Opened) opening).file()) {
@@ -391,7 +402,7 @@ final class StoreTest {
     }
 
     @Test
-    void publishesWhereTheFileSystemGivesAFileOnlyOneName() throws Exception {
+    void publishesReplacesAndRemovesFilesOnAFileSystemWithoutHardLinks() throws Exception {
         disk.refuseLinks();
         disk.place(A, bytes("somebody's"));
         pull("d/a", ONE, 1);
@@ -412,11 +423,11 @@ final class StoreTest {
         assertThat(disk.bytes("d/a")).isEqualTo(LARGE);
     }
 
-    // Verification
+    // Tests of verification.
 
     /** A file of the right size is hashed before it is served. */
     @Test
-    void hashesAFileOfTheRightSizeBeforeBelievingInIt() throws Exception {
+    void hashesAnUnknownFileOfTheRightSizeBeforeServingIt() throws Exception {
         FileEntry entry = entry("d/a", ONE, 1);
         fixture.manifest.register(entry);
         disk.place(A, ONE);
@@ -434,7 +445,7 @@ final class StoreTest {
 
     /** Hashing finds a corrupt file whose stamp is unchanged, and a good copy replaces it. */
     @Test
-    void findsRotByHashingAndReplacesIt() throws Exception {
+    void detectsBitRotByHashingAndReplacesTheCorruptFile() throws Exception {
         FileEntry entry = pull("d/a", ONE, 1);
         disk.rot("d/a", 7);
         assertThat(store.lookUp(entry)).isEqualTo(Presence.HERE);
@@ -451,7 +462,7 @@ final class StoreTest {
     }
 
     @Test
-    void doubtsACopyOnRequestUntilItIsHashed() throws Exception {
+    void aFileReportedAsCorruptIsNotServedUntilItIsVerified() throws Exception {
         FileEntry entry = pull("d/a", LARGE, 1);
         store.doubt(A, entry.sha256());
         assertThat(store.isPublished(entry)).isFalse();
@@ -461,7 +472,7 @@ final class StoreTest {
     }
 
     @Test
-    void seesThatSomebodyDeletedOrChangedAFile() throws Exception {
+    void aLookupDetectsThatAnotherProgramDeletedOrChangedAFile() throws Exception {
         FileEntry entry = pull("d/a", ONE, 1);
         FileEntry other = pull("b", TWO, 2);
         disk.remove(A);
@@ -473,7 +484,10 @@ final class StoreTest {
         assertThat(disk.published()).containsKey(A);
     }
 
-    /** Files are moved to another disk with their times. Their inodes differ, so the store compares their contents. */
+    /**
+     * Files are moved to another disk with their modification times preserved. Their inodes differ, so the store
+     * compares their contents.
+     */
     @Test
     void recognisesFilesThatWereMovedToAnotherDisk() throws Exception {
         FileEntry stays = pull("stays", ONE, 1);
@@ -491,7 +505,7 @@ final class StoreTest {
 
     /** The store does not own a user's copy of a published file. */
     @Test
-    void neverTouchesACopyOfAPublishedFile() throws Exception {
+    void doesNotRemoveAUsersCopyOfAPublishedFile() throws Exception {
         pull("d/a", ONE, 1);
         disk.place(FilePath.of("d/copy"), ONE);
         fixture.manifest.delete(A, 2);
@@ -500,11 +514,11 @@ final class StoreTest {
         assertThat(unpublished()).containsExactly(FilePath.of("d/copy"));
     }
 
-    // Deleting
+    // Tests of deletion.
 
     /** A late delete does not remove a file that is registered again. */
     @Test
-    void aLateDeleteSparesWhatIsRegisteredAgain() throws Exception {
+    void aDelayedRemovalSkipsAFileThatWasRegisteredAgain() throws Exception {
         pull("d/a", ONE, 1);
         fixture.manifest.delete(A, 2);
         fixture.manifest.register(entry("d/a", ONE, 3));
@@ -515,9 +529,9 @@ final class StoreTest {
         assertThat(remove(A)).containsExactly(Removal.POSTPONED);
     }
 
-    /** This node does not want the new file at the path, so no new file will replace the old one. */
+    /** This node's filter excludes the new version, so the old file must be removed instead of being replaced. */
     @Test
-    void removesWhatIsLeftBehindByAnUnwantedFile() throws Exception {
+    void removesTheOldVersionIfTheFilterExcludesTheNewOne() throws Exception {
         fixture.wantsAll = false;
         FileEntry own = entry("d/a", ONE, 1, SELF);
         fixture.manifest.register(own);
@@ -528,7 +542,7 @@ final class StoreTest {
     }
 
     @Test
-    void aPlacedFileIsNotTakenForTheUnwantedContentThatItReplaced() throws Exception {
+    void aFileWrittenInPlaceIsNotMistakenForTheVersionThatItOverwrote() throws Exception {
         fixture.wantsAll = false;
         FileEntry own = entry("d/a", ONE, 1, SELF);
         fixture.manifest.register(own);
@@ -553,7 +567,7 @@ final class StoreTest {
     }
 
     @Test
-    void aFileThatSomebodyChangedStaysWhenItsPathIsDeleted() throws Exception {
+    void aFileModifiedByAnotherProgramStaysOnDiskWhenItsEntryIsDeleted() throws Exception {
         pull("d/a", ONE, 1);
         disk.place(A, bytes("changed"));
         fixture.manifest.delete(A, 2);
@@ -595,7 +609,7 @@ final class StoreTest {
         assertThatThrownBy(() -> store.keepDeleted(deleted.get(0))).hasMessageContaining("no longer kept");
     }
 
-    // Putting
+    // Tests of puts.
 
     /** A put changes the published file only when it is registered. */
     @Test
@@ -644,7 +658,7 @@ final class StoreTest {
     }
 
     @Test
-    void aPutThatIsRefusedLeavesNothing() throws Exception {
+    void anAbandonedPutLeavesNoFilesBehind() throws Exception {
         put(store, "d/a", TWO).close();
         assertThat(kept()).isEmpty();
         try (PutFile put = store.beginPut(A, 0)) {
@@ -666,7 +680,7 @@ final class StoreTest {
     }
 
     @Test
-    void refusesMorePutsThanMayBeUnderWay() throws Exception {
+    void rejectsAPutAboveTheLimitOfConcurrentPuts() throws Exception {
         List<PendingFile> puts = new ArrayList<>();
         store.close();
         disk = disk.kill();
@@ -692,9 +706,9 @@ final class StoreTest {
                 () -> fixture.now);
     }
 
-    /** A file that already lies at its path is registered without copying a byte. */
+    /** A file that is already at its path is registered without copying a byte. */
     @Test
-    void publishesAFileWhereItLies() throws Exception {
+    void publishesAFileRegisteredInPlaceWithoutCopyingIt() throws Exception {
         disk.place(A, LARGE);
         long inode = disk.stat("d/a").stamp().inode();
         FileEntry entry = entry("d/a", LARGE, 1, SELF);
@@ -711,7 +725,7 @@ final class StoreTest {
 
     /** During the registration, an older version is published at the same path, and then the path is deleted. */
     @Test
-    void aFileThatIsBeingRegisteredWhereItLiesIsNeverLost() throws Exception {
+    void aFileBeingRegisteredInPlaceSurvivesAConcurrentReplaceAndDeleteOfItsPath() throws Exception {
         disk.place(A, TWO);
         try (PendingFile file = store.keepPlaced(A)) {
             pull("d/a", ONE, 1);
@@ -730,14 +744,14 @@ final class StoreTest {
         assertThat(disk.bytes("d/a")).isEqualTo(TWO);
     }
 
-    // A manifest of another log
+    // Tests with a manifest whose history differs from the journal's.
 
     /**
      * After the loss of the Raft directory, the log starts again. A log index says nothing about files of the old log,
      * so the store compares contents.
      */
     @Test
-    void removesNothingUnderAnotherHistoryUntilAnOperatorSaysSo() throws Exception {
+    void removesNoFilesAfterTheLogHistoryChangesUntilAnOperatorAcceptsTheManifest() throws Exception {
         pull("d/a", ONE, 7);
         pull("b", TWO, 8);
         fixture.manifest.clear();
@@ -769,9 +783,11 @@ final class StoreTest {
         assertThat(disk.published()).containsOnlyKeys(A);
     }
 
-    /** With the higher index, a replay would take the losses of the new history for recorded. */
+    /**
+     * If the journal kept the old log's higher index, a replay would skip the new log's deletions as already recorded.
+     */
     @Test
-    void theFirstHistoryDoesNotInheritTheLogIndexOfAnUnknownOne() throws Exception {
+    void theJournalsLogIndexIsResetWhenItFirstRecordsAHistoryId() throws Exception {
         store.close();
         disk = new MemoryDisk();
         store = fixture.open(disk);
@@ -795,9 +811,9 @@ final class StoreTest {
         assertThat(remove(A)).containsExactly(Removal.NOTHING);
     }
 
-    /** A tenth of the disk is for deleted files. */
+    /** The trash may use a tenth of the disk, here 4 MiB, so 3 MB of files fit and 4.3 MB do not. */
     @Test
-    void saysWhichFilesItWouldRemoveAndIfTheyCouldBeRestored() throws Exception {
+    void reportsWhichFilesAcceptingANewManifestWouldRemoveAndWhetherTheyFitInTheTrash() throws Exception {
         store.close();
         disk = new MemoryDisk(40L << 20);
         start();
@@ -824,7 +840,7 @@ final class StoreTest {
     }
 
     @Test
-    void onlyTheLostAndFoundOfTheRootMayBeUnreadable() throws Exception {
+    void anUnreadableLostAndFoundDirectoryIsReportedUnlessItIsInTheRoot() throws Exception {
         disk.place(FilePath.of("lost+found/#12"), new byte[1]);
         disk.place(FilePath.of("d/lost+found/#13"), new byte[1]);
         disk.failReads(name -> name.endsWith("lost+found/"));
@@ -849,9 +865,9 @@ final class StoreTest {
         return found;
     }
 
-    /** Files of another group are refused and not changed. */
+    /** Files of another group are rejected and not changed. */
     @Test
-    void refusesTheFilesOfAnotherGroup() throws Exception {
+    void rejectsAStorageRootThatBelongsToAnotherGroup() throws Exception {
         pull("d/a", ONE, 1);
         store.close();
         disk = disk.kill();
@@ -862,9 +878,9 @@ final class StoreTest {
         start();
     }
 
-    /** People keep copies beside the original. */
+    /** Operators may leave notes and backup copies, such as {@code journal-4.bak}, in the store's directories. */
     @Test
-    void ignoresFilesInItsOwnDirectoriesThatItDidNotMake() throws Exception {
+    void leavesUnknownFilesInItsInternalDirectoriesUntouched() throws Exception {
         pull("d/a", LARGE, 1);
         String kept = "kept/" + MemoryDisk.nameOf(A, entry("d/a", LARGE, 1).sha256());
         List<String> foreign = Stream.of(
@@ -899,11 +915,11 @@ final class StoreTest {
         assertThat(store.published(A)).isNotNull();
     }
 
-    // Disk space
+    // Tests with a full disk.
 
     /** If space is needed, kept files are deleted, the oldest first. */
     @Test
-    void keptFilesGiveWayWhenRoomIsNeeded() throws Exception {
+    void theOldestDeletedFileIsEvictedWhenANewFileNeedsSpace() throws Exception {
         store.close();
         disk = new MemoryDisk(40L << 20);
         start();
@@ -930,7 +946,7 @@ final class StoreTest {
 
     /** On a full disk, files can still be deleted. */
     @Test
-    void deletesFilesFromADiskWithoutAFreeByte() throws Exception {
+    void deletesFilesEvenIfTheDiskIsCompletelyFull() throws Exception {
         for (int i = 0; i < 50; i++) {
             pull("d/f" + i, bytes(100 + i, i), i + 1);
         }

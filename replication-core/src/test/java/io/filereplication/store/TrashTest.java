@@ -39,7 +39,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** The files that the trash takes, and when they leave it. */
+/** Tests which files enter the trash, and when they are removed from it. */
 final class TrashTest {
     private static final byte[] SMALL = bytes(100, 1);
     private static final int MIB = 1 << 20;
@@ -86,7 +86,7 @@ final class TrashTest {
         return entry;
     }
 
-    /** One switch. All new files have this content. */
+    /** Applies the puts and deletes in one switch. All new files have the given content. */
     private void change(List<FileEntry> puts, byte[] content, FileEntry... deletes) throws StorageException {
         List<FilePath> removed = new ArrayList<>();
         Stream<FileEntry> overwritten =
@@ -105,14 +105,14 @@ final class TrashTest {
                 .allMatch(file -> file.result() == LocalFiles.Result.PUBLISHED);
     }
 
-    private FileEntry lose(String path, byte[] content) throws StorageException {
+    private FileEntry putAndDelete(String path, byte[] content) throws StorageException {
         FileEntry entry = put(path, content);
         change(List.of(), content, entry);
         return entry;
     }
 
     /** Runs the collection that the store has planned. */
-    private void settle() {
+    private void runCollection() {
         fixture.scheduler.fireTimers();
     }
 
@@ -127,9 +127,9 @@ final class TrashTest {
     }
 
     @Test
-    void aRestartDoesNotTakeAFailedPutForTheEqualFileInTheTrash() throws Exception {
-        lose("a", SMALL);
-        settle();
+    void afterARestartAFailedPutIsNotMistakenForAnIdenticalFileInTheTrash() throws Exception {
+        putAndDelete("a", SMALL);
+        runCollection();
         List<String> before = onDisk();
         store.keep(List.of(StoreFixture.receive(store, entry("a", SMALL, fixture.now), SMALL)));
 
@@ -142,9 +142,9 @@ final class TrashTest {
     }
 
     @Test
-    void aRestartKeepsALaterLossOfAFileInTheTrash() throws Exception {
-        FileEntry first = lose("a", SMALL);
-        settle();
+    void afterARestartTheTrashListsTheLatestDeletionOfAFileThatWasDeletedTwice() throws Exception {
+        FileEntry first = putAndDelete("a", SMALL);
+        runCollection();
         fixture.scheduler.executeWith(task -> {}); // the first version stays in the trash
         FileEntry second = entry("a", SMALL, first.createdAt());
         change(List.of(second), SMALL);
@@ -158,7 +158,7 @@ final class TrashTest {
     }
 
     @Test
-    void theFilesOfOneRemovalHaveOneTime() throws Exception {
+    void filesDeletedInOneChangeHaveTheSameDeletionTime() throws Exception {
         FileEntry[] files = {put("a", SMALL), put("b", SMALL)};
         fixture.onClock = () -> fixture.now = fixture.now.plusMillis(1);
 
@@ -171,15 +171,15 @@ final class TrashTest {
     }
 
     @Test
-    void aLostFileWaitsForItsRoundAndIsListedMeanwhile() throws Exception {
-        FileEntry file = lose("a", SMALL);
+    void aDeletedFileIsListedInTheTrashBothBeforeAndAfterItIsMovedThere() throws Exception {
+        FileEntry file = putAndDelete("a", SMALL);
         DeletedFile deleted = new DeletedFile(file, fixture.now);
         store.collect();
         assertThat(disk.list(Names.KEPT)).hasSize(1);
         assertThat(store.deleted("")).containsExactly(deleted);
         LocalFiles.TrashStatus waiting = store.trash();
 
-        settle();
+        runCollection();
         assertThat(disk.list(Names.KEPT)).isEmpty();
         restart();
         assertThat(store.deleted("")).containsExactly(deleted);
@@ -191,9 +191,9 @@ final class TrashTest {
     }
 
     @Test
-    void theFormatOfAListStays() throws Exception {
-        lose("a", bytes("a"));
-        settle();
+    void theOnDiskFormatOfTheTrashListIsUnchanged() throws Exception {
+        putAndDelete("a", bytes("a"));
+        runCollection();
         assertThat(HexFormat.of().formatHex(disk.bytes(Names.TRASH + "/1/list")))
                 .isEqualTo("4652545241534831000000010000006c84017c8400000000000000000000000000000000000000000000000000"
                         + "00000001000161ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb000000000000"
@@ -201,19 +201,19 @@ final class TrashTest {
     }
 
     @Test
-    void aFolderOfS3WithBytesEnters() throws Exception {
-        lose(".s3-markers/shop/_a/_", SMALL);
-        settle();
+    void aDeletedS3FolderMarkerGoesToTheTrashIfItIsNotEmpty() throws Exception {
+        putAndDelete(".s3-markers/shop/_a/_", SMALL);
+        runCollection();
         assertThat(listed()).containsExactly(".s3-markers/shop/_a/_");
     }
 
     @Test
-    void hiddenFilesAndTheOldPathsOfMovesNeitherEnterNorPushOut() throws Exception {
+    void hiddenFilesAndSourcesOfMovesNeitherEnterTheTrashNorEvictOtherFiles() throws Exception {
         startWith(Duration.ofDays(1), 4 << 10);
-        lose("lost", SMALL);
-        settle();
-        lose(FilePath.HIDDEN_PREFIX + "part", SMALL);
-        lose(".s3-markers/shop/_", new byte[0]);
+        putAndDelete("lost", SMALL);
+        runCollection();
+        putAndDelete(FilePath.HIDDEN_PREFIX + "part", SMALL);
+        putAndDelete(".s3-markers/shop/_", new byte[0]);
         FileEntry old = put("old", SMALL);
         change(List.of(entry("new", SMALL, old.createdAt())), SMALL, old);
         assertThat(listed()).containsExactly("lost");
@@ -222,7 +222,7 @@ final class TrashTest {
         restart();
         assertThat(listed()).containsExactly("lost");
         store.collect();
-        settle();
+        runCollection();
         assertThat(listed()).containsExactly("lost");
         assertThat(disk.list(Names.KEPT)).isEmpty();
         assertThat(store.trash().earlyFiles()).isZero();
@@ -230,14 +230,14 @@ final class TrashTest {
 
     /** A job replaces a directory, and both have an empty {@code _SUCCESS}. */
     @Test
-    void aNewFileOfEqualContentIsNoMove() throws Exception {
+    void aDeletedFileGoesToTheTrashEvenIfTheSameChangeCreatesANewFileWithEqualContent() throws Exception {
         FileEntry old = put("old/_SUCCESS", new byte[0]);
         change(List.of(entry("new/_SUCCESS", new byte[0], fixture.now.plusSeconds(1))), new byte[0], old);
         assertThat(listed()).containsExactly("old/_SUCCESS");
     }
 
     @Test
-    void equalFilesStayIfOnlySomeOfThemWereMoved() throws Exception {
+    void twoIdenticalRemovedFilesBothGoToTheTrashIfOnlyOneWasMoved() throws Exception {
         FileEntry one = entry("one", SMALL, fixture.now);
         FileEntry two = entry("two", SMALL, fixture.now);
         change(List.of(one, two), SMALL);
@@ -246,16 +246,16 @@ final class TrashTest {
     }
 
     @Test
-    void listsAreMergedByPathAndTimeWithEachContentOnce() throws Exception {
+    void theTrashListingIsSortedByPathAndDeletionTimeWithoutDuplicateVersions() throws Exception {
         List<String> paths = new ArrayList<>();
         for (int batch = 0; batch < 3; batch++) {
             for (int i = batch; i < 150; i += 3) {
-                paths.add(lose("d" + i % 2 + "/" + i, SMALL).path().value());
+                paths.add(putAndDelete("d" + i % 2 + "/" + i, SMALL).path().value());
             }
-            lose("same", SMALL);
-            lose("same", bytes("version " + batch));
+            putAndDelete("same", SMALL);
+            putAndDelete("same", bytes("version " + batch));
             if (batch < 2) {
-                settle();
+                runCollection();
             }
         }
         assertThat(store.deleted("d1/").map(file -> file.entry().path().value()))
@@ -273,17 +273,17 @@ final class TrashTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void aRestoredFileLeavesOnlyWhenItIsPublished(boolean lacksLinks) throws Exception {
+    void aRestoredFileLeavesTheTrashOnlyWhenItIsPublished(boolean lacksLinks) throws Exception {
         if (lacksLinks) {
             disk.refuseLinks();
         }
-        FileEntry file = lose("a", SMALL);
-        lose("b", SMALL);
-        settle();
+        FileEntry file = putAndDelete("a", SMALL);
+        putAndDelete("b", SMALL);
+        runCollection();
         DeletedFile deleted = store.deleted("a").findFirst().orElseThrow();
         store.keepDeleted(deleted).close();
         store.collect();
-        settle();
+        runCollection();
         assertThat(listed()).as("after a change that failed").containsExactly("a", "b");
 
         try (PendingFile pending = store.keepDeleted(deleted)) {
@@ -299,10 +299,10 @@ final class TrashTest {
 
     @ParameterizedTest
     @ValueSource(ints = {100, 2 * MIB})
-    void aMemberTakesARestoredFileFromItsOwnTrash(int size) throws Exception {
+    void aMemberTakesARestoredFileFromItsOwnTrashInsteadOfFetchingIt(int size) throws Exception {
         byte[] content = bytes(size, 1);
-        FileEntry file = lose("a", content);
-        settle();
+        FileEntry file = putAndDelete("a", content);
+        runCollection();
         restart();
         try (PartialFile partial = store.receive(entry("a", content, file.createdAt()))) {
             assertThat(partial.digests()).isEqualTo(StoreFixture.digests(content));
@@ -311,11 +311,11 @@ final class TrashTest {
 
     @ParameterizedTest
     @ValueSource(ints = {100, 2 * MIB})
-    void aReplacedFileCanBeReadUntilAnotherProgramChangesIt(int size) throws Exception {
+    void aReplacedFileIsServedFromTheTrashUntilAnotherProgramModifiesIt(int size) throws Exception {
         byte[] content = bytes(size, 1);
         FileEntry file = put("a", content);
         put("a", bytes("next"));
-        settle();
+        runCollection();
         assertThat(served(store, file)).isEqualTo(content);
 
         try (Disk.Writer out = disk.write(Names.TRASH + "/" + onDisk().get(0))) {
@@ -325,9 +325,9 @@ final class TrashTest {
     }
 
     @Test
-    void aDamagedFileIsNotRestoredAndLeaves() throws Exception {
-        lose("a", SMALL);
-        settle();
+    void aCorruptFileCannotBeRestoredAndIsRemovedFromTheTrash() throws Exception {
+        putAndDelete("a", SMALL);
+        runCollection();
         disk.rot(Names.TRASH + "/" + onDisk().get(0), 5);
         DeletedFile deleted = store.deleted("").findFirst().orElseThrow();
         assertThatThrownBy(() -> store.keepDeleted(deleted)).hasMessageContaining("no longer kept");
@@ -336,73 +336,75 @@ final class TrashTest {
     }
 
     @Test
-    void eachFileLeavesAfterItsOwnTime() throws Exception {
+    void eachFileExpiresFromTheTrashRelativeToItsOwnDeletionTime() throws Exception {
         startWith(Duration.ofMinutes(30), 10 * MIB);
-        lose("first", bytes(2 * MIB, 1));
+        putAndDelete("first", bytes(2 * MIB, 1));
         fixture.now = fixture.now.plus(Duration.ofMinutes(20));
-        lose("second", SMALL);
-        settle();
+        putAndDelete("second", SMALL);
+        runCollection();
         assertThat(fixture.scheduler.lastDelay()).isBetween(Duration.ofMinutes(9), Duration.ofMinutes(10));
 
         fixture.now = fixture.now.plus(Duration.ofMinutes(10));
-        settle();
+        runCollection();
         assertThat(listed()).containsExactly("second");
         assertThat(disk.list(Names.DIGESTS)).isEmpty();
         fixture.now = fixture.now.plus(Duration.ofMinutes(20));
-        settle();
+        runCollection();
         assertThat(disk.list(Names.TRASH)).isEmpty();
         assertThat(store.trash().earlyFiles()).isZero();
         assertThat(fixture.scheduler.timers()).isZero();
     }
 
     @Test
-    void aTrashThatIsTurnedOffTakesNothingAndIsEmptied() throws Exception {
-        lose("before", SMALL);
-        settle();
+    void aDisabledTrashAcceptsNoFilesAndDeletesItsExistingOnes() throws Exception {
+        putAndDelete("before", SMALL);
+        runCollection();
         startWith(Duration.ZERO, MIB);
         store.collect();
-        lose("after", SMALL);
+        putAndDelete("after", SMALL);
         assertThat(listed()).isEmpty();
-        settle();
+        runCollection();
         assertThat(disk.list(Names.KEPT)).isEmpty();
         assertThat(disk.list(Names.TRASH)).isEmpty();
         assertThat(store.trash().earlyFiles()).isZero();
     }
 
     @Test
-    void theOldestLeaveAFullTrashAndAreCounted() throws Exception {
+    void aFullTrashEvictsItsOldestFilesAndCountsTheEvictions() throws Exception {
         startWith(Duration.ofDays(1), 3 * (4 << 10));
         for (String path : List.of("e", "d", "c", "b", "a")) {
-            lose(path, SMALL);
+            putAndDelete(path, SMALL);
         }
         assertThat(fixture.scheduler.lastDelay()).isEqualTo(Duration.ofSeconds(1));
-        settle();
+        runCollection();
         assertThat(listed()).containsExactly("a", "b", "c");
         assertThat(store.trash().earlyFiles()).isEqualTo(2);
     }
 
     @Test
-    void aFileAboveTheLimitPushesNoOtherOut() throws Exception {
+    void aFileLargerThanTheTrashLimitIsDeletedWithoutEvictingOthers() throws Exception {
         disk = new MemoryDisk(10 * MIB);
         start();
-        lose("small", SMALL);
-        lose("huge", bytes(MIB + 1, 1));
-        settle();
+        putAndDelete("small", SMALL);
+        putAndDelete("huge", bytes(MIB + 1, 1));
+        runCollection();
         assertThat(listed()).containsExactly("small");
         assertThat(disk.list(Names.KEPT)).isEmpty();
         assertThat(store.trash().earlyFiles()).isEqualTo(1);
     }
 
-    /** The second delete is so recent that its round is not over. */
+    /**
+     * The file {@code second} is still in {@code kept/}, so the store must end the round before it can evict that file.
+     */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void aNewFileGetsTheSpaceOfTheOldestFiles(boolean isSizeKnown) throws Exception {
+    void aPutOnAFullDiskEvictsTheOldestFilesFromTheTrash(boolean isSizeKnown) throws Exception {
         disk = new MemoryDisk(30 * MIB);
         startWith(Duration.ofDays(1), 30 * MIB);
-        lose("first", bytes(6 * MIB, 1));
-        settle();
-        lose("second", bytes(12 * MIB, 2));
-        lose("third", SMALL);
+        putAndDelete("first", bytes(6 * MIB, 1));
+        runCollection();
+        putAndDelete("second", bytes(12 * MIB, 2));
+        putAndDelete("third", SMALL);
         try (PutFile put = store.beginPut(FilePath.of("new"), isSizeKnown ? 17 * MIB : 0)) {
             put.write(ByteBuffer.allocate(17 * MIB));
         }
@@ -410,26 +412,29 @@ final class TrashTest {
         assertThat(store.trash().earlyFiles()).isEqualTo(2);
     }
 
-    /** On a full disk, people delete files in a hurry. A file that does not fit in any case must not take their way back. */
+    /**
+     * Users delete files hastily when the disk is full. A put that cannot fit anyway must not evict those files from
+     * the trash.
+     */
     @Test
-    void aFileThatCannotFitTakesNoSpace() throws Exception {
+    void aPutThatCanNeverFitEvictsNothingFromTheTrash() throws Exception {
         disk = new MemoryDisk(8 * MIB);
         start();
         for (int i = 0; i < 100; i++) {
-            lose("a" + i, SMALL);
+            putAndDelete("a" + i, SMALL);
         }
-        settle();
+        runCollection();
         assertThatThrownBy(() -> store.beginPut(FilePath.of("large"), 9 * MIB)).hasMessageContaining("No room");
         assertThat(listed()).hasSize(100);
     }
 
     @Test
-    void aNewFileGetsTheSpaceOfPartsBeforeThatOfTheTrash() throws Exception {
+    void aPutIsAdmittedWithoutEvictingTheTrashIfDeletedUploadPartsCanFreeEnoughSpace() throws Exception {
         disk = new MemoryDisk(30 * MIB);
         startWith(Duration.ofDays(1), 30 * MIB);
-        lose("a", bytes(8 * MIB, 1));
-        settle();
-        lose(FilePath.HIDDEN_PREFIX + "part", bytes(12 * MIB, 2));
+        putAndDelete("a", bytes(8 * MIB, 1));
+        runCollection();
+        putAndDelete(FilePath.HIDDEN_PREFIX + "part", bytes(12 * MIB, 2));
         store.beginPut(FilePath.of("new"), 12 * MIB).close();
         assertThat(listed()).containsExactly("a");
     }
@@ -437,9 +442,9 @@ final class TrashTest {
     private void fillTrash() throws StorageException {
         disk = new MemoryDisk(30 * MIB);
         startWith(Duration.ofDays(1), 30 * MIB);
-        lose("first", bytes(6 * MIB, 1));
-        lose("second", bytes(6 * MIB, 2));
-        settle();
+        putAndDelete("first", bytes(6 * MIB, 1));
+        putAndDelete("second", bytes(6 * MIB, 2));
+        runCollection();
     }
 
     private void write(int size) throws StorageException {
@@ -449,7 +454,7 @@ final class TrashTest {
     }
 
     @Test
-    void aFileThatIsOnlyAnnouncedTakesNoSpaceFromTheTrash() throws Exception {
+    void reservingSpaceEvictsNothingFromTheTrashUntilTheBytesAreWritten() throws Exception {
         fillTrash();
         try (PutFile put = store.beginPut(FilePath.of("new"), 25 * MIB)) {
             put.write(ByteBuffer.allocate(MIB));
@@ -461,7 +466,7 @@ final class TrashTest {
     }
 
     @Test
-    void aFileThatCanNeverFitFailsNoOtherFile() throws Exception {
+    void rejectingAnOversizedPutDoesNotFailAConcurrentPut() throws Exception {
         fillTrash();
         try (PutFile put = store.beginPut(FilePath.of("new"), 20 * MIB)) {
             assertThatThrownBy(() -> store.beginPut(FilePath.of("huge"), 99 * MIB))
@@ -473,7 +478,7 @@ final class TrashTest {
     }
 
     @Test
-    void aFileThatAViewHasStaysBecauseItsDeletionFreesNothing() throws Exception {
+    void aFileHardLinkedIntoAViewIsNotEvictedBecauseThatFreesNoSpace() throws Exception {
         fillTrash();
         String first = Names.of(store.deleted("first").findFirst().orElseThrow().entry());
         disk.link(Names.TRASH + "/1/" + first, "view");
@@ -485,9 +490,12 @@ final class TrashTest {
         assertThat(listed()).containsExactly("first");
     }
 
-    /** The second time, the file belongs to a change that is under way, and would never fit if it gave way again. */
+    /**
+     * A file that is received a second time belongs to a running change, which could never complete if the file were
+     * evicted again.
+     */
     @Test
-    void theBytesOfAnUnregisteredPutGiveWayBeforeTheTrashButOnlyOnce() throws Exception {
+    void anUnregisteredFileIsEvictedBeforeTheTrashUnlessItWasAlreadyEvictedOnce() throws Exception {
         fillTrash();
         byte[] content = bytes(10 * MIB, 3);
         FileEntry held = hold("held", content);
@@ -502,11 +510,11 @@ final class TrashTest {
     }
 
     @Test
-    void theTrashGivesWayIfNoInodeIsLeft() throws Exception {
+    void filesAreEvictedFromTheTrashWhenTheDiskRunsOutOfInodes() throws Exception {
         for (int i = 10; i < 50; i++) {
-            lose("a" + i, SMALL);
+            putAndDelete("a" + i, SMALL);
         }
-        settle();
+        runCollection();
         long maxInodes = disk.usedInodes();
         disk.failWhen(
                 StorageException.Kind.NO_ROOM, step -> step.contains("partial/put") && disk.usedInodes() >= maxInodes);
@@ -515,7 +523,7 @@ final class TrashTest {
         assertThat(listed()).hasSize(24).startsWith("a26");
     }
 
-    /** Holds a file for the put of another member. */
+    /** Receives a file and promises to hold it, as for another member's put. */
     private FileEntry hold(String path) throws StorageException {
         return hold(path, SMALL);
     }
@@ -536,38 +544,38 @@ final class TrashTest {
         return entry;
     }
 
-    /** A change whose first files were deleted before its last one arrives would never end. */
+    /** A large change could never complete if its first files were collected before its last file arrived. */
     @Test
-    void theRoundsOfOtherDeletesSpareTheFilesOfASlowPut() throws Exception {
+    void collectionsTriggeredByOtherDeletesKeepTheFilesOfASlowPut() throws Exception {
         FileEntry held = hold("first");
         FileEntry interrupted = receiveHalf("second");
         for (int i = 0; i < 3; i++) {
-            lose("other" + i, SMALL);
-            settle();
+            putAndDelete("other" + i, SMALL);
+            runCollection();
         }
         assertThat(fixture.endedRounds).hasSize(3);
         assertThat(store.isKept(held)).isTrue();
         assertThat(store.received(interrupted)).isEqualTo(MIB);
 
         store.collect();
-        settle();
+        runCollection();
         assertThat(disk.list(Names.KEPT)).as("after a scan").isEmpty();
         assertThat(disk.list(Names.PARTIAL)).isEmpty();
     }
 
     @Test
-    void aNewFileGetsTheSpaceOfAPutThatWasNeverRegistered() throws Exception {
+    void aSpaceShortageDeletesTheFileOfAPutThatWasNeverRegistered() throws Exception {
         disk = new MemoryDisk(8 * MIB);
         start();
         FileEntry held = hold("a");
         assertThatThrownBy(() -> store.beginPut(FilePath.of("large"), 9 * MIB)).hasMessageContaining("No room");
-        settle();
+        runCollection();
         assertThat(store.isKept(held)).isFalse();
     }
 
     /** A slow member got these versions only after they were deleted or replaced, so its trash does not list them. */
     @Test
-    void emptyingAlsoTakesTheCopiesThatNeverHadTheirPath() throws Exception {
+    void emptyingTheTrashAlsoDeletesUnregisteredCopiesThatWereNeverPublished() throws Exception {
         FileEntry late = hold("secret/a");
         receiveHalf("secret/b");
         FileEntry registered = hold("secret/c");
@@ -577,19 +585,19 @@ final class TrashTest {
         assertThat(store.emptyTrash("secret", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 1));
         assertThat(disk.list(Names.PARTIAL)).isEmpty();
         assertThat(store.isKept(late)).as("promised").isTrue();
-        settle();
+        runCollection();
         assertThat(store.emptyTrash("secret", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 0));
         assertThat(disk.list(Names.KEPT)).containsExactlyInAnyOrder(Names.of(registered), Names.of(other));
     }
 
-    /** Otherwise they would all wait for a long collection, and no worker would be left to pull. */
+    /** Otherwise every worker could be blocked behind one long collection, and none would be left to fetch files. */
     @Test
-    void collectionsThatAreDueShareOneWorker() throws Exception {
+    void severalDueCollectionsAreCoalescedIntoOneTask() throws Exception {
         Deque<Runnable> queued = new ArrayDeque<>();
         for (int i = 0; i < 3; i++) {
-            lose("a" + i, SMALL);
+            putAndDelete("a" + i, SMALL);
             fixture.scheduler.executeWith(queued::add);
-            settle();
+            runCollection();
             fixture.scheduler.executeWith(Runnable::run);
         }
         assertThat(queued).hasSize(1);
@@ -597,57 +605,57 @@ final class TrashTest {
         assertThat(onDisk()).hasSize(3);
     }
 
-    /** The operator has deleted the file on the disk before the log did. */
+    /** An operator has deleted the file from the disk before the delete was applied from the log. */
     @Test
-    void aFileThatWasGoneAlreadyIsForgotten() throws Exception {
+    void aSpaceShortageDoesNotTryToReclaimADeletedFileThatIsNoLongerOnDisk() throws Exception {
         disk = new MemoryDisk(8 * MIB);
         start();
         FileEntry gone = put("gone", bytes(4 * MIB, 1));
         disk.delete("gone");
         change(List.of(), SMALL, gone);
-        settle();
+        runCollection();
         fixture.endedRounds.clear();
         assertThatThrownBy(() -> store.beginPut(FilePath.of("large"), 9 * MIB)).hasMessageContaining("No room");
         assertThat(fixture.endedRounds).as("rounds that cannot free anything").isEmpty();
     }
 
     @Test
-    void withoutSpaceForAListTheOldestFileMakesRoom() throws Exception {
-        lose("first", bytes(10_000, 1));
-        lose("second", SMALL);
+    void theOldestDeletedFileIsEvictedIfTheDiskIsTooFullToWriteTheTrashList() throws Exception {
+        putAndDelete("first", bytes(10_000, 1));
+        putAndDelete("second", SMALL);
         disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.contains("/list"));
-        settle();
+        runCollection();
         disk.failWhen(StorageException.Kind.NO_ROOM, step -> false);
-        settle();
+        runCollection();
         assertThat(listed()).containsExactly("second");
         assertThat(onDisk()).hasSize(1);
     }
 
     @Test
-    void withoutSpaceForAListTheGarbageGoesFirst() throws Exception {
-        lose("a", SMALL);
+    void unregisteredFilesAreDeletedFirstIfTheDiskIsTooFullToWriteTheTrashList() throws Exception {
+        putAndDelete("a", SMALL);
         FileEntry garbage = hold("failed");
         disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.contains("/list") && store.isKept(garbage));
-        settle();
-        settle();
+        runCollection();
+        runCollection();
 
         assertThat(listed()).containsExactly("a");
         assertThat(onDisk()).hasSize(1);
     }
 
     @Test
-    void emptyingADirectorySparesItsNeighboursAndWaitsForTheRound() throws Exception {
+    void emptyingOneDirectoryOfTheTrashLeavesOtherPathsAndDefersFilesThatAreStillPromised() throws Exception {
         for (String path : List.of("shop/old", "shop-archive/a", "shop.txt")) {
-            lose(path, SMALL);
+            putAndDelete(path, SMALL);
         }
-        settle();
-        lose("shop/recent", SMALL);
-        lose("other", SMALL);
+        runCollection();
+        putAndDelete("shop/recent", SMALL);
+        putAndDelete("other", SMALL);
 
         assertThat(store.emptyTrash("shop", Duration.ZERO)).isEqualTo(new Emptied(1, 100, 1));
         assertThat(listed()).containsExactly("other", "shop-archive/a", "shop.txt");
         assertThat(disk.list(Names.KEPT)).as("a put may rely on the file").hasSize(2);
-        settle();
+        runCollection();
         assertThat(store.emptyTrash("shop", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 0));
         assertThat(store.emptyTrash("shop.txt", Duration.ZERO)).isEqualTo(new Emptied(1, 100, 0));
         disk = disk.losePower();
@@ -657,17 +665,20 @@ final class TrashTest {
         assertThat(disk.list(Names.KEPT)).isEmpty();
     }
 
-    /** The second emptying finds nothing to delete, but the work of the first one may not be durable. */
+    /**
+     * The second call of {@code emptyTrash} finds nothing to delete, but must still fsync the deletions of the failed
+     * first call.
+     */
     @ParameterizedTest
     @ValueSource(strings = {"", "a"})
-    void aRepeatedEmptyingIsDurableWhereverTheFirstOneFailed(String path) throws Exception {
+    void emptyingTheTrashAgainIsDurableWhicheverFsyncFailedTheFirstTime(String path) throws Exception {
         boolean hasFailed = true;
         for (int steps = 0; hasFailed; steps++) {
             disk = new MemoryDisk();
             restart();
-            lose("a", SMALL);
-            lose("b", SMALL);
-            settle();
+            putAndDelete("a", SMALL);
+            putAndDelete("b", SMALL);
+            runCollection();
             AtomicInteger left = new AtomicInteger(steps);
             disk.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("sync") && left.decrementAndGet() < 0);
             hasFailed = !empties(path);
@@ -680,11 +691,14 @@ final class TrashTest {
         }
     }
 
-    /** The old journal names the version, so a start would take the equal bytes of a failed put for it. */
+    /**
+     * The old journal still lists the deleted version. After a restart, an identical file from a failed put would be
+     * mistaken for it, and reappear in the trash.
+     */
     @Test
-    void anEmptyingThatDeletesNothingStillNeedsANewJournal() throws Exception {
-        FileEntry lost = lose("a", SMALL);
-        settle();
+    void emptyingTheTrashMustCompactTheJournalEvenIfNoFileIsLeftToDelete() throws Exception {
+        FileEntry lost = putAndDelete("a", SMALL);
+        runCollection();
         for (int process = 0; process < 2; process++) {
             restart();
             disk.failWhen(
@@ -707,17 +721,20 @@ final class TrashTest {
         }
     }
 
-    /** Without hard links, a restore renames the file, so the emptying finds nothing to delete in that directory. */
+    /**
+     * Without hard links, a restore renames the file out of the trash. Emptying the trash then deletes nothing in that
+     * directory, but must still make the rename durable.
+     */
     @Test
-    void aFileThatAFailedRestoreHasMovedStaysEmptiedAfterAPowerLoss() throws Exception {
+    void aFileEmptiedFromTheTrashAfterAFailedRestoreDoesNotReappearAfterAPowerLoss() throws Exception {
         disk.refuseLinks();
-        lose("a", SMALL);
-        lose("b", SMALL);
-        settle();
+        putAndDelete("a", SMALL);
+        putAndDelete("b", SMALL);
+        runCollection();
         store.keepDeleted(store.deleted("a").findFirst().orElseThrow()).close();
 
         var unused = store.emptyTrash("a", Duration.ZERO);
-        settle();
+        runCollection();
         assertThat(store.emptyTrash("a", Duration.ZERO)).isEqualTo(new Emptied(0, 0, 0));
         disk = disk.losePower();
         start();
@@ -726,11 +743,11 @@ final class TrashTest {
     }
 
     @Test
-    void aDamagedListStopsNoStartAndItsFilesGoWithTheWholeTrash() throws Exception {
-        lose("a", SMALL);
-        settle();
-        lose("b", SMALL);
-        settle();
+    void aCorruptTrashListDoesNotPreventStartupAndEmptyingTheWholeTrashDeletesItsFiles() throws Exception {
+        putAndDelete("a", SMALL);
+        runCollection();
+        putAndDelete("b", SMALL);
+        runCollection();
         disk.rot(Names.TRASH + "/1/list", 40);
         restart();
         store.collect();
@@ -743,9 +760,9 @@ final class TrashTest {
     }
 
     @Test
-    void aListThatCouldNotBeReadAtTheStartIsReadLater() throws Exception {
-        lose("a", SMALL);
-        settle();
+    void aTrashListThatWasUnreadableAtStartupIsLoadedByTheNextCollection() throws Exception {
+        putAndDelete("a", SMALL);
+        runCollection();
         disk = disk.kill();
         disk.failReads(name -> name.endsWith("/list"));
         start();
@@ -757,12 +774,12 @@ final class TrashTest {
     }
 
     @Test
-    void aFileThatTheDiskRefusesToMoveStaysRestorable() throws Exception {
-        FileEntry stuck = lose("a", SMALL);
-        lose("b", SMALL);
+    void aFileStaysRestorableIfMovingItToTheTrashFails() throws Exception {
+        FileEntry stuck = putAndDelete("a", SMALL);
+        putAndDelete("b", SMALL);
         disk.failWhen(
                 StorageException.Kind.FAILED, step -> step.startsWith("rename") && step.contains(Names.of(stuck)));
-        settle();
+        runCollection();
         assertThat(listed()).containsExactly("a", "b");
         assertThat(store.trash().files()).isEqualTo(2);
         assertThat(onDisk()).hasSize(1);
@@ -770,9 +787,9 @@ final class TrashTest {
 
     @ParameterizedTest
     @EnumSource(MemoryDisk.Loss.class)
-    void noCrashOnTheWayToTheTrashLosesAFile(MemoryDisk.Loss loss) throws Exception {
-        lose("a", SMALL);
-        lose("b", SMALL);
+    void deletedFilesStayRestorableAfterACrashAtAnyStepOfMovingThemToTheTrash(MemoryDisk.Loss loss) throws Exception {
+        putAndDelete("a", SMALL);
+        putAndDelete("b", SMALL);
         List<MemoryDisk> crashes = new ArrayList<>();
         disk.watch(new MemoryDisk.Watcher() {
             @Override
@@ -785,14 +802,14 @@ final class TrashTest {
                 crashes.addAll(synced.powerLosses(loss));
             }
         });
-        settle();
+        runCollection();
         assertThat(crashes).hasSizeGreaterThan(10);
         for (MemoryDisk crashed : crashes) {
             disk = crashed;
             fixture.scheduler.dropTimers();
             start();
             store.collect();
-            settle();
+            runCollection();
             assertThat(listed()).containsExactly("a", "b");
             assertThat(disk.list(Names.KEPT)).isEmpty();
             assertThat(disk.published()).isEmpty();
@@ -803,16 +820,16 @@ final class TrashTest {
     }
 
     @Test
-    void aNewFileCostsTheSameCallsWithAFullTrash() throws Exception {
+    void aPutMakesTheSameNumberOfDiskCallsRegardlessOfTheSizeOfTheTrash() throws Exception {
         store.close();
         CountingDisk counted = new CountingDisk(new MemoryDisk());
         store = fixture.start(counted);
         put("first", SMALL);
         long withoutTrash = callsOfPuts(counted, "m");
         for (int i = 0; i < 20; i++) {
-            lose("a" + i, bytes(MIB + 1, i));
-            lose("z" + i, SMALL);
-            settle();
+            putAndDelete("a" + i, bytes(MIB + 1, i));
+            putAndDelete("z" + i, SMALL);
+            runCollection();
         }
         assertThat(callsOfPuts(counted, "n")).isEqualTo(withoutTrash);
     }
@@ -822,7 +839,7 @@ final class TrashTest {
         long before = calls.stream().mapToLong(counted::count).sum();
         for (int size : new int[] {100, MIB + 1}) {
             byte[] content = bytes(size, name.hashCode());
-            // The next member of the chain requests the file before it is here.
+            // Simulates the next member of the relay chain, which requests the file before this node has it.
             assertThat(store.open(
                             FilePath.of(name + size),
                             StoreFixture.digests(content).whole(),

@@ -28,7 +28,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** A store on a disk that ignores case. {@link SwitchCrashTest} has the crashes of small files. */
+/**
+ * Tests the store on a case-insensitive disk, where paths such as {@code a} and {@code A} ("twins") collide.
+ * {@link SwitchCrashTest} covers crashes during such renames of small files.
+ */
 final class TwinsTest {
     private final StoreFixture fixture = new StoreFixture();
     private MemoryDisk disk = new MemoryDisk().ignoreCase();
@@ -85,7 +88,8 @@ final class TwinsTest {
 
     @ParameterizedTest
     @CsvSource({"a, A, a", "d/x, D/y, d", "e, E/x, e", "f/x, F, f", "g/h/x, g/H/x, g/h"})
-    void aTwinIsBlockedAndServedUntilTheOtherIsGone(String first, String second, String twin) throws Exception {
+    void aFileWithACaseCollisionIsServedButNotPublishedUntilTheOtherFileIsRemoved(
+            String first, String second, String twin) throws Exception {
         FileEntry published = pull(first, "one");
         FileEntry blocked = keep(second, "two");
 
@@ -106,7 +110,8 @@ final class TwinsTest {
 
     @ParameterizedTest
     @CsvSource({"a, A", "d/x, D/x"})
-    void aTwinOfEqualContentIsNotTakenForThePublishedFile(String first, String second) throws Exception {
+    void aPathDifferingOnlyInCaseIsNotMistakenForThePublishedFileWithEqualContent(String first, String second)
+            throws Exception {
         pull(first, "same");
         FileEntry twin = StoreFixture.entry(second, bytes("same"), ++index);
         fixture.manifest.register(twin);
@@ -119,7 +124,7 @@ final class TwinsTest {
     }
 
     @Test
-    void theOwnDirectoryBlocksItsTwin() throws Exception {
+    void aPathInsideACaseVariantOfTheInternalDirectoryIsRejected() throws Exception {
         pull("old", "old");
         FileEntry inside = keep(".FILEREPLICATION/partial", "x");
 
@@ -133,7 +138,7 @@ final class TwinsTest {
     }
 
     @Test
-    void aFileOfAnotherProgramIsNeitherMovedNorRegisteredUnderAnotherSpelling() throws Exception {
+    void anotherProgramsFileIsNeitherMovedNorRegisteredThroughACaseVariantOfItsPath() throws Exception {
         disk.place(FilePath.of("d/placed"), bytes("foreign"));
         pull("d/x", "x");
 
@@ -146,7 +151,7 @@ final class TwinsTest {
 
     @ParameterizedTest
     @CsvSource({"a, A", "d/x, D/y"})
-    void aChangeWithTwinsChangesNothing(String first, String second) throws Exception {
+    void aChangeWithTwoPathsThatCollideInCaseHasNoEffect(String first, String second) throws Exception {
         pull("old", "old");
 
         Changed changed = change(deregister("old"), keep(first, "one"), keep(second, "two"));
@@ -157,7 +162,7 @@ final class TwinsTest {
 
     @ParameterizedTest
     @CsvSource({"a, A", "ss, ß", "ss/x, ß/x"})
-    void onlyOneOfTwoTwinsInASwitchIsPublished(String first, String second) throws Exception {
+    void onlyTheFirstOfTwoCaseCollidingFilesInABatchIsPublished(String first, String second) throws Exception {
         FileEntry blocked = keep(second, "two");
 
         List<Outcome> outcomes =
@@ -174,7 +179,7 @@ final class TwinsTest {
     }
 
     @Test
-    void aTwinThatCannotBeRemovedIsNotOverwritten() throws Exception {
+    void aFileWhoseRemovalFailsIsNotOverwrittenByACaseVariantOfItsPath() throws Exception {
         pull("a", "one");
         FileEntry next = keep("A", "two");
         disk.failWhen(StorageException.Kind.FAILED, "delete a"::equals);
@@ -184,14 +189,14 @@ final class TwinsTest {
     }
 
     @Test
-    void aDirectoryIsRenamedOnlyWithAllItsFiles() throws Exception {
+    void aDirectoryChangesCaseOnlyOnceAllItsFilesAreRenamed() throws Exception {
         pull("d/x", "x");
         pull("d/sub/y", "y");
         FileEntry x = keep("D/x", "x");
         List<FilePath> first = deregister("d/x");
         assertBlockedBy("d", change(first, x).files().get(0));
 
-        // The two changes would wait for each other.
+        // Each change renames a part of the directory. They must not wait for each other forever.
         FileEntry y = keep("D/sub/y", "y");
         List<FilePath> second = deregister("d/sub/y");
         change(first, x);
@@ -201,10 +206,13 @@ final class TwinsTest {
         assertThat(store.page(null, 10)).extracting(PublishedFile::entry).containsExactly(y, x);
     }
 
-    /** The two spellings of a moved file have one inode, so their stamps are equal. */
+    /**
+     * A rename from {@code a} to {@code A} keeps the inode, so recovery cannot tell from the stamp if the rename has
+     * happened.
+     */
     @ParameterizedTest
     @CsvSource({"a, A", "d/x, D/x"})
-    void aLargeFileIsMovedToItsTwinWhereverTheProcessIsKilled(String from, String to) throws Exception {
+    void aCaseOnlyRenameOfALargeFileMatchesTheJournalAfterAKillAtAnyStep(String from, String to) throws Exception {
         FileEntry old = fixture.pull(store, from, bytes((1 << 20) + 1, 1), ++index);
         long inode = disk.inode(old.path());
         store.keepLinked(old, FilePath.of(to)).sync();
@@ -224,16 +232,16 @@ final class TwinsTest {
         assertThat(change(deregister(from), moved).files().get(0).result()).isEqualTo(Result.PUBLISHED);
 
         assertThat(disk.inode(moved.path())).isEqualTo(inode);
-        assertThat(killed).hasSizeGreaterThan(3).allSatisfy(left -> {
-            List<FilePath> journaled = fixture.start(left).page(null, 10).stream()
+        assertThat(killed).hasSizeGreaterThan(3).allSatisfy(crashedDisk -> {
+            List<FilePath> journaled = fixture.start(crashedDisk).page(null, 10).stream()
                     .map(PublishedFile::path)
                     .toList();
-            assertThat(left.publishedPaths()).hasSize(1).isEqualTo(journaled);
+            assertThat(crashedDisk.publishedPaths()).hasSize(1).isEqualTo(journaled);
         });
     }
 
     @Test
-    void aFileThatIsMovedToItsTwinWhileItIsHashedDoesNotGetItsOldPathBack() throws Exception {
+    void aCaseOnlyRenameDuringHashingDoesNotBringBackTheOldPath() throws Exception {
         byte[] large = bytes((1 << 20) + 1, 1);
         FileEntry old = fixture.pull(store, "a", large, ++index);
         store.keepLinked(old, FilePath.of("A")).sync();
@@ -247,7 +255,7 @@ final class TwinsTest {
     }
 
     @Test
-    void aLargeCopyUnderATwinGetsAnInodeOfItsOwn() throws Exception {
+    void aLargeCopyToACaseVariantOfItsSourceIsNotPublishedAsAHardLink() throws Exception {
         byte[] large = bytes((1 << 20) + 1, 1);
         FileEntry source = fixture.pull(store, "a", large, ++index);
         store.keepLinked(source, FilePath.of("A")).sync();
@@ -259,7 +267,7 @@ final class TwinsTest {
     }
 
     @Test
-    void aFileThatAnOperatorHasRemovedIsNotLinkedFromItsTwin() throws Exception {
+    void aViewDoesNotLinkACaseVariantInPlaceOfAMissingFile() throws Exception {
         FileEntry removed = pull("a", "one");
         disk.remove(removed.path());
         pull("A", "two");
@@ -270,9 +278,12 @@ final class TwinsTest {
         assertThat(onDisk()).isEqualTo(Map.of("A", "two"));
     }
 
-    /** The hash cannot open such a file, so it would stay unknown forever. */
+    /**
+     * Verification cannot open a file whose name differs in case. It must report ABSENT, or the file would stay UNKNOWN
+     * forever.
+     */
     @Test
-    void aDoubtedFileThatAnOperatorHasRenamedToItsTwinIsAbsent() throws Exception {
+    void verificationReportsAFileAsAbsentIfAnOperatorHasChangedTheCaseOfItsName() throws Exception {
         FileEntry entry = pull("a", "one");
         disk.rename("a", "b");
         disk.rename("b", "A");
@@ -282,7 +293,7 @@ final class TwinsTest {
     }
 
     @Test
-    void anOrdinaryDiskIsNotListed() throws Exception {
+    void aCaseSensitiveDiskNeedsNoDirectoryListingsToPublishVerifyOrRemoveFiles() throws Exception {
         CountingDisk counting = new CountingDisk(new MemoryDisk());
         store = fixture.start(counting);
         int atStart = counting.count("list");
