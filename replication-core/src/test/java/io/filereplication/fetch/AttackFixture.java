@@ -30,7 +30,7 @@ abstract class AttackFixture extends FetchFixture {
         assertThat(fetch(item(entry, content, 0))).isEqualTo(new FetchOutcome.Received(content.length));
     }
 
-    void assertHonestFetchSucceedsAndAllIsAsIn(State before) throws InterruptedException {
+    void assertFetchSucceedsAndStateEquals(State before) throws InterruptedException {
         network.onAnswer(UnaryOperator.identity());
         scheduler.advance(Duration.ofSeconds(1));
         assertThat(fetch(item(entry, content, 0))).isEqualTo(new FetchOutcome.Received(content.length));
@@ -40,9 +40,9 @@ abstract class AttackFixture extends FetchFixture {
     }
 
     /** Lets the sessions expire, and then checks that a fetch succeeds and that the state equals {@code before}. */
-    void assertAllIsAsInWhenSessionsHaveEnded(State before) throws InterruptedException {
+    void assertStateEqualsAfterSessionsExpire(State before) throws InterruptedException {
         scheduler.advance(Duration.ofHours(2));
-        assertHonestFetchSucceedsAndAllIsAsIn(before);
+        assertFetchSucceedsAndStateEquals(before);
     }
 
     /** State that an attack must not change. */

@@ -40,7 +40,7 @@ class FetchAdversaryTest extends AttackFixture {
         assertThat(network.unread()).as("packets that were not released").isZero();
         assertThat(fetcher.rejections()).isEqualTo(oneMore(counted, kind));
         assertThat(network.rejected()).as("closed connections").isEqualTo(rejected + (kind == null ? 0 : 1));
-        assertHonestFetchSucceedsAndAllIsAsIn(state);
+        assertFetchSucceedsAndStateEquals(state);
     }
 
     @ParameterizedTest(name = "{0}")
@@ -78,7 +78,7 @@ class FetchAdversaryTest extends AttackFixture {
         assertThat(fetch(item)).isEqualTo(new FetchOutcome.Received(3 * MIB));
         assertThat(partialBytes(item)).isEqualTo(content);
         assertThat(fetcher.rejections().values()).as("the trailer is not read").containsOnly(0L);
-        assertHonestFetchSucceedsAndAllIsAsIn(state);
+        assertFetchSucceedsAndStateEquals(state);
     }
 
     /** The file needs two requests. A changed trailer of the first answer ends the fetch. */
@@ -245,7 +245,7 @@ class FetchAdversaryTest extends AttackFixture {
             network.onAnswer(UnaryOperator.identity());
             assertThat(fetch(item(entry, content, 0))).isEqualTo(new FetchOutcome.Received(content.length));
         }
-        assertHonestFetchSucceedsAndAllIsAsIn(state);
+        assertFetchSucceedsAndStateEquals(state);
     }
 
     private static List<Sent> flipBit(List<Sent> packets, int bit) {
@@ -320,7 +320,7 @@ class FetchAdversaryTest extends AttackFixture {
         network.onAnswer(packets -> packets.size() < 2 ? packets : List.of());
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.UNREACHABLE, 0);
         assertThat(fetcher.rejections().values()).containsOnly(0L);
-        assertHonestFetchSucceedsAndAllIsAsIn(state);
+        assertFetchSucceedsAndStateEquals(state);
     }
 
     @Test
@@ -359,7 +359,7 @@ class FetchAdversaryTest extends AttackFixture {
         assertThat(fetcher.rejections().values())
                 .as("a restarted peer sends the same refusal")
                 .containsOnly(0L);
-        assertAllIsAsInWhenSessionsHaveEnded(state);
+        assertStateEqualsAfterSessionsExpire(state);
     }
 
     private static List<Sent> refusal() {

@@ -64,7 +64,7 @@ class OtherServerTest extends AttackFixture {
         assertThat(ProvenSessions.of(sessions)).isEqualTo(1);
         assertThat(sessions.unproven()).isZero();
         connect();
-        assertAllIsAsInWhenSessionsHaveEnded(state);
+        assertStateEqualsAfterSessionsExpire(state);
     }
 
     /**
@@ -84,7 +84,7 @@ class OtherServerTest extends AttackFixture {
         assertThat(ProvenSessions.of(sessions)).isEqualTo(1);
         assertThat(fetcher.rejections().values()).containsOnly(0L);
         connect();
-        assertAllIsAsInWhenSessionsHaveEnded(state);
+        assertStateEqualsAfterSessionsExpire(state);
     }
 
     @Test
@@ -134,7 +134,7 @@ class OtherServerTest extends AttackFixture {
         assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.UNREACHABLE);
         assertThat(fetcher.rejections().values()).containsOnly(0L);
         connect();
-        assertHonestFetchSucceedsAndAllIsAsIn(state);
+        assertFetchSucceedsAndStateEquals(state);
     }
 
     /** A changed answer to a hello opens no session and closes the connection. */
@@ -159,7 +159,7 @@ class OtherServerTest extends AttackFixture {
         assertThat(fetcher.rejections()).isEqualTo(oneMore(counted, kind));
         assertThat(network.rejected()).isEqualTo(1);
         scheduler.advance(Duration.ofMinutes(1));
-        assertHonestFetchSucceedsAndAllIsAsIn(state);
+        assertFetchSucceedsAndStateEquals(state);
     }
 
     @Test
@@ -171,7 +171,7 @@ class OtherServerTest extends AttackFixture {
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.UNREACHABLE, 0);
         assertThat(fetcher.rejections()).containsEntry(ProofFailure.MALFORMED, 1L);
         scheduler.advance(Duration.ofMinutes(1));
-        assertHonestFetchSucceedsAndAllIsAsIn(state);
+        assertFetchSucceedsAndStateEquals(state);
     }
 
     /** Writes the answer of a server that knows the secret. */

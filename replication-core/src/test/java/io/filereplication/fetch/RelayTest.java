@@ -56,7 +56,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void chunksArePassedOnAsTheyArrive() throws Exception {
+    void aRelayForwardsChunksAsTheyArrive() throws Exception {
         for (int chunk = 1; chunk <= 11; chunk++) {
             scheduler.schedule(Duration.ofSeconds(5L * chunk), () -> arrives(1));
         }
@@ -68,7 +68,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void aChunkOfAnUploadDoesNotTakeTheLaneOfSmallPuts() throws Exception {
+    void aChunkOfAnUploadIsFetchedOverTheBulkConnection() throws Exception {
         try (PutFile put = store.files().beginPut(entry.path(), 0)) {
             List<Sha256> ids = new ArrayList<>();
             put.offer((id, bytes) -> ids.add(id));
@@ -95,7 +95,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void anArrivingFileIsNeitherReadNorHeld() throws Exception {
+    void aFileThatIsStillArrivingCannotBeOpenedOrCountedForAQuorum() throws Exception {
         arrives(11);
 
         assertThat(store.files().open(entry.path(), entry.sha256(), entry.sizeBytes()))
@@ -105,7 +105,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void bytesOfAnEarlierAttemptArePassedOnOnlyAfterALaterChunkHasVerifiedThem() throws Exception {
+    void aRelayForwardsResumedBytesOnlyAfterTheNextChunksDigestHasVerifiedThem() throws Exception {
         write(3);
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 0);
 
@@ -114,7 +114,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void aRelayThatStopsEndsTheResponseAtOnce() throws Exception {
+    void aRelayEndsItsResponseAtOnceWhenItStopsReceivingTheFile() throws Exception {
         arrives(2);
         scheduler.schedule(Duration.ofMillis(100), partial::close);
         long begun = scheduler.nanoTime();
@@ -124,7 +124,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void bytesThatTheRelayHasDroppedAreNotMixedWithNewOnes() throws Exception {
+    void aRelayEndsItsResponseWhenItsPartialFileIsTruncatedAndRewritten() throws Exception {
         arrives(2);
         scheduler.schedule(Duration.ofMillis(100), () -> {
             try {
@@ -141,7 +141,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void anEarlierMemberOfTheChainCannotWaitForALaterOne() throws Exception {
+    void aRelayDoesNotServeAnIncompleteFileToAMemberBeforeItInTheChain() throws Exception {
         arrives(2);
         isDownstream = false;
 
@@ -159,7 +159,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void aProbeOrAPeerThatIsFarAheadDoesNotWait() throws Exception {
+    void aRelayRepliesAtOnceToAProbeOrToARequestFarBeyondItsReceivedBytes() throws Exception {
         arrives(1);
         long begun = scheduler.nanoTime();
 

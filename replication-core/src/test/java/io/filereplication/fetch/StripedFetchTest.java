@@ -81,7 +81,7 @@ final class StripedFetchTest extends FetchFixture {
 
     @Test
     @Tag("slow")
-    void theFirstPeerSendsTheRestInAnOrdinaryFetchIfTheOthersLackTheFile() throws Exception {
+    void aParallelFetchFallsBackToOnePeerIfTheOthersLackTheFile() throws Exception {
         FetchItem item = item(peer.hold("rare", 2, content), content, 0)
                 .with(Stripes.of(PEER, List.of(second.id, third.id), content.length));
         List<Long> ahead = new ArrayList<>();

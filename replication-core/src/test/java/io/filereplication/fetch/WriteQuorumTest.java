@@ -40,20 +40,20 @@ class WriteQuorumTest {
     private final ManualScheduler time = new ManualScheduler();
     private final MapManifest manifest = new MapManifest();
     private final Set<NodeId> voters = new LinkedHashSet<>(List.of(SELF, B, C));
-    private final Map<NodeId, Supplier<HoldAnswer>> says = new HashMap<>();
+    private final Map<NodeId, Supplier<HoldAnswer>> responses = new HashMap<>();
     /** Files for which every member is busy. */
     private final Set<FileToHold> waiting = new HashSet<>();
 
     /** The kind of failure for a request to a member that has no scripted response. */
     private FetchException.Kind failure = FetchException.Kind.UNREACHABLE;
 
-    private final List<NodeId> asked = new ArrayList<>();
+    private final List<NodeId> requestedMembers = new ArrayList<>();
     private final Map<NodeId, Boolean> mayTrust = new HashMap<>();
-    private final WriteQuorum holders = new WriteQuorum(
+    private final WriteQuorum quorum = new WriteQuorum(
             SELF,
             new Group(),
             manifest,
-            this::ask,
+            this::respond,
             new PeerHealth(time),
             time,
             TIMEOUT,
@@ -74,10 +74,10 @@ class WriteQuorumTest {
         }
     }
 
-    private List<HoldAnswer> ask(NodeId member, List<FileToHold> files) throws FetchException {
-        asked.add(member);
+    private List<HoldAnswer> respond(NodeId member, List<FileToHold> files) throws FetchException {
+        requestedMembers.add(member);
         mayTrust.put(member, files.get(0).mayTrust());
-        Supplier<HoldAnswer> answer = says.get(member);
+        Supplier<HoldAnswer> answer = responses.get(member);
         if (answer == null) {
             throw new FetchException(failure, member + " is gone");
         }
@@ -98,7 +98,7 @@ class WriteQuorumTest {
 
     private CompletableFuture<Long> begin(long sizeBytes, boolean isBulk) {
         Need need = need(sizeBytes, 0, isBulk);
-        var unused = holders.hold(List.of(need));
+        var unused = quorum.hold(List.of(need));
         return need.held();
     }
 
@@ -108,28 +108,28 @@ class WriteQuorumTest {
         return held;
     }
 
-    private void hasRound(NodeId member, long round) {
-        says.put(member, () -> HoldAnswer.held(round, 10));
+    private void holdsForRound(NodeId member, long round) {
+        responses.put(member, () -> HoldAnswer.held(round, 10));
     }
 
     @Test
     void afterAChangeOfVotersAWaitingPutCountsOnlyTheNewVoters() {
         NodeId d = NodeId.of("d");
         NodeId e = NodeId.of("e");
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         Need need = need(10, 3, false);
-        var unused = holders.hold(List.of(need));
+        var unused = quorum.hold(List.of(need));
         time.advance(Duration.ofSeconds(20));
 
         manifest.round(7);
         voters.removeAll(Set.of(B, C));
         voters.addAll(Set.of(d, e));
-        hasRound(d, 7);
-        assertThat(holders.check(Map.of())).isEmpty();
+        holdsForRound(d, 7);
+        assertThat(quorum.check(Map.of())).isEmpty();
         time.advance(Duration.ofSeconds(2));
         assertThat(need.held()).isNotDone();
 
-        hasRound(e, 7);
+        holdsForRound(e, 7);
         time.advance(Duration.ofSeconds(2));
         assertThat(need.held()).isCompletedWithValue(7L);
     }
@@ -150,11 +150,11 @@ class WriteQuorumTest {
 
     @Test
     void pollingAddsAtMostAnEighthToTheDurationOfAShortFetch() {
-        says.put(B, () -> HoldAnswer.fetching(1));
+        responses.put(B, () -> HoldAnswer.fetching(1));
         CompletableFuture<Long> held = put(8 * MIB);
         time.advance(Duration.ofMillis(160));
 
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         time.advance(Duration.ofMillis(20));
 
         assertThat(held).isCompleted();
@@ -162,13 +162,13 @@ class WriteQuorumTest {
 
     @Test
     void aRetriedPutLetsOnlyTheVotersThatAlreadyHeldTheFileSkipHashing() {
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         Need expired = need(10, 0, false);
-        var unused = holders.hold(List.of(expired));
+        var unused = quorum.hold(List.of(expired));
         time.runAll();
-        says.put(B, () -> HoldAnswer.BUSY);
+        responses.put(B, () -> HoldAnswer.BUSY);
 
-        var unusedToo = holders.hold(List.of(need(10, 0, false).after(expired)));
+        var unusedToo = quorum.hold(List.of(need(10, 0, false).after(expired)));
         time.runAll();
 
         assertThat(mayTrust).isEqualTo(Map.of(B, true, C, false));
@@ -179,7 +179,7 @@ class WriteQuorumTest {
         failure = FetchException.Kind.BUSY;
         CompletableFuture<Long> held = put(10);
 
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         time.advance(Duration.ofMillis(20));
 
         assertThat(held).isCompleted();
@@ -188,7 +188,7 @@ class WriteQuorumTest {
     @Test
     void aPutSucceedsWhenAMajorityOfTheVotersHoldsTheFile() {
         manifest.round(4);
-        hasRound(B, 4);
+        holdsForRound(B, 4);
         assertThat(put(10)).isCompletedWithValue(4L);
     }
 
@@ -203,19 +203,19 @@ class WriteQuorumTest {
 
     @Test
     void aPutEndsAfterTenSecondsWithTheCauseIfTheDataPortIsBlocked() {
-        says.put(B, () -> HoldAnswer.BUSY);
+        responses.put(B, () -> HoldAnswer.BUSY);
         Map<NodeId, String> blocked = Map.of(B, "b is firewalled", C, "c is firewalled");
         CompletableFuture<Long> held = put(10);
 
         time.advance(Duration.ofSeconds(9));
-        assertThat(holders.check(blocked))
+        assertThat(quorum.check(blocked))
                 .contains("too few voters accept the files (b: b is firewalled; c: c is firewalled)");
         assertThat(held).isNotDone();
         time.advance(Duration.ofSeconds(1));
-        var unused = holders.check(blocked);
+        var unused = quorum.check(blocked);
 
         assertThat(held).failsWithin(Duration.ZERO).withThrowableThat().withMessageContaining("b: b is firewalled");
-        assertThat(holders.check(blocked)).isEmpty();
+        assertThat(quorum.check(blocked)).isEmpty();
     }
 
     /**
@@ -224,13 +224,13 @@ class WriteQuorumTest {
     @Test
     void aPutThatMakesProgressNeitherTimesOutNorIsReportedAsStalled() {
         long[] received = {0};
-        says.put(B, () -> HoldAnswer.fetching(++received[0]));
+        responses.put(B, () -> HoldAnswer.fetching(++received[0]));
         CompletableFuture<Long> held = put(2 * MIB);
 
         time.advance(Duration.ofSeconds(30));
 
-        assertThat(holders.check(Map.of())).isEmpty();
-        assertThat(holders.check(Map.of(B, "firewalled", C, "firewalled"))).isEmpty();
+        assertThat(quorum.check(Map.of())).isEmpty();
+        assertThat(quorum.check(Map.of(B, "firewalled", C, "firewalled"))).isEmpty();
         assertThat(held).isNotDone();
     }
 
@@ -238,12 +238,12 @@ class WriteQuorumTest {
     @Test
     void aPutQueuedBehindOtherRequestsNeitherTimesOutNorIsReportedAsStalled() {
         voters.remove(C);
-        says.put(B, () -> HoldAnswer.fetching(1));
+        responses.put(B, () -> HoldAnswer.fetching(1));
         CompletableFuture<Long> large = put(2 * MIB);
         List<String> reported = new ArrayList<>();
-        says.put(B, () -> {
+        responses.put(B, () -> {
             time.advance(Duration.ofMillis(100));
-            holders.check(Map.of()).ifPresent(reported::add);
+            quorum.check(Map.of()).ifPresent(reported::add);
             return HoldAnswer.held(manifest.round(), 10);
         });
         for (int i = 0; i < 1_000; i++) {
@@ -258,83 +258,83 @@ class WriteQuorumTest {
 
     @Test
     void aPutThatWaitsForFullDisksIsReportedAsStalled() {
-        says.put(B, () -> HoldAnswer.NO_ROOM);
-        says.put(C, () -> HoldAnswer.NO_ROOM);
+        responses.put(B, () -> HoldAnswer.NO_ROOM);
+        responses.put(C, () -> HoldAnswer.NO_ROOM);
         CompletableFuture<Long> held = put(10);
-        assertThat(holders.check(Map.of())).isEmpty();
+        assertThat(quorum.check(Map.of())).isEmpty();
 
         time.advance(Duration.ofSeconds(20));
 
-        assertThat(holders.check(Map.of()).orElseThrow()).contains("b: its disk has no room");
+        assertThat(quorum.check(Map.of()).orElseThrow()).contains("b: its disk has no room");
         assertThat(held).isNotDone();
     }
 
     @Test
     void aWaitForExtraCopiesOfARegisteredFileIsNotReportedAsAStalledWrite() {
-        CompletableFuture<Long> held = holders.hold(List.of(file(10)), 3, true);
+        CompletableFuture<Long> held = quorum.hold(List.of(file(10)), 3, true);
 
         time.advance(Duration.ofSeconds(20));
 
-        assertThat(holders.check(Map.of())).isEmpty();
+        assertThat(quorum.check(Map.of())).isEmpty();
         assertThat(held).isNotDone();
     }
 
     @Test
     void aListenerGetsNoHoldRequestAndDoesNotCountTowardsTheQuorum() {
         manifest.round(4);
-        hasRound(LISTENER, 4);
+        holdsForRound(LISTENER, 4);
         CompletableFuture<Long> held = put(10);
-        assertThat(asked).contains(B, C).doesNotContain(LISTENER);
+        assertThat(requestedMembers).contains(B, C).doesNotContain(LISTENER);
         assertThat(held).isNotDone();
-        hasRound(C, 4);
+        holdsForRound(C, 4);
         time.advance(Duration.ofSeconds(2));
         assertThat(held).isCompletedWithValue(4L);
     }
 
     @Test
     void aFileIsOfferedOnceToEachMemberUnlessTheOfferWasWithdrawn() {
-        hasRound(C, manifest.round());
-        hasRound(LISTENER, manifest.round());
+        holdsForRound(C, manifest.round());
+        holdsForRound(LISTENER, manifest.round());
 
-        holders.offer(file(10), () -> false);
-        holders.offer(file(20), () -> true);
+        quorum.offer(file(10), () -> false);
+        quorum.offer(file(20), () -> true);
         time.runAll();
         time.advance(TIMEOUT);
 
-        assertThat(asked).containsExactlyInAnyOrder(B, C, LISTENER);
+        assertThat(requestedMembers).containsExactlyInAnyOrder(B, C, LISTENER);
     }
 
     /** A promise of an older round can end before the registration is applied. */
     @Test
     void aCopyPromisedForAnEarlierRoundDoesNotCountTowardsTheQuorum() {
         manifest.round(4);
-        hasRound(B, 3);
+        holdsForRound(B, 3);
         CompletableFuture<Long> held = put(10);
         time.advance(Duration.ofSeconds(5));
         assertThat(held).isNotDone();
-        hasRound(B, 5);
+        holdsForRound(B, 5);
         time.advance(Duration.ofSeconds(2));
         assertThat(held).isCompletedWithValue(4L);
     }
 
     @Test
     void aLargeFileGoesToAsManyVotersAsAreNeededAndToTheNextIfOneFails() {
-        hasRound(B, manifest.round());
-        hasRound(C, manifest.round());
+        holdsForRound(B, manifest.round());
+        holdsForRound(C, manifest.round());
         assertThat(put(2 * MIB)).isCompleted();
-        assertThat(asked).hasSize(1);
-        says.put(asked.get(0), () -> HoldAnswer.NO_ROOM);
+        assertThat(requestedMembers).hasSize(1);
+        responses.put(requestedMembers.get(0), () -> HoldAnswer.NO_ROOM);
         assertThat(put(2 * MIB)).isCompleted();
-        assertThat(asked).contains(B, C);
+        assertThat(requestedMembers).contains(B, C);
     }
 
     @Test
     void aLargeFileGoesToTheNextVoterIfOneStaysBusy() {
-        hasRound(B, manifest.round());
-        hasRound(C, manifest.round());
+        holdsForRound(B, manifest.round());
+        holdsForRound(C, manifest.round());
         assertThat(put(2 * MIB)).isCompleted();
-        NodeId first = asked.get(0);
-        says.put(first, () -> HoldAnswer.BUSY);
+        NodeId first = requestedMembers.get(0);
+        responses.put(first, () -> HoldAnswer.BUSY);
         CompletableFuture<Long> held = put(2 * MIB);
         assertThat(held).isNotDone();
         time.advance(Duration.ofSeconds(5));
@@ -344,11 +344,11 @@ class WriteQuorumTest {
     @Test
     void aPutKeepsPollingAVoterThatIsStillFetchingTheFile() {
         long[] received = {0};
-        says.put(B, () -> HoldAnswer.fetching(received[0]++));
+        responses.put(B, () -> HoldAnswer.fetching(received[0]++));
         CompletableFuture<Long> held = put(2 * MIB);
         time.advance(TIMEOUT.multipliedBy(3));
         assertThat(held).isNotDone();
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         time.advance(Duration.ofSeconds(2));
         assertThat(held).isCompleted();
     }
@@ -361,18 +361,18 @@ class WriteQuorumTest {
     void aQueuedFileDoesNotTimeOutWhileTheVoterMakesProgressOnOtherFiles() {
         voters.remove(C);
         long[] received = {0};
-        says.put(B, () -> HoldAnswer.fetching(received[0]++));
+        responses.put(B, () -> HoldAnswer.fetching(received[0]++));
         CompletableFuture<Long> first = put(2 * MIB);
         waiting.add(file(3 * MIB));
         CompletableFuture<Long> second = put(3 * MIB);
         time.advance(TIMEOUT.multipliedBy(3));
-        says.put(B, () -> HoldAnswer.fetching(0));
+        responses.put(B, () -> HoldAnswer.fetching(0));
         waiting.clear();
         time.advance(Duration.ofSeconds(2));
         assertThat(second).isNotDone();
 
         waiting.add(file(3 * MIB));
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         time.advance(Duration.ofSeconds(2));
         assertThat(first).isCompleted();
         time.advance(TIMEOUT.multipliedBy(2));
@@ -386,17 +386,17 @@ class WriteQuorumTest {
         voters.remove(C);
         long[] received = {0};
         Supplier<HoldAnswer> progress = () -> HoldAnswer.fetching(received[0]++);
-        says.put(B, progress);
+        responses.put(B, progress);
         var unused = put(2 * MIB);
         waiting.add(file(10));
         CompletableFuture<Long> queued = put(10);
         time.advance(TIMEOUT.multipliedBy(2));
 
-        says.remove(B);
+        responses.remove(B);
         time.advance(Duration.ofSeconds(5));
         assertThat(queued).isNotDone();
         waiting.clear();
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         time.advance(Duration.ofSeconds(2));
         assertThat(queued).isCompleted();
     }
@@ -404,12 +404,12 @@ class WriteQuorumTest {
     @Test
     void aQueuedFileDoesNotTimeOutWhileTheVoterReceivesFilesFromOtherOrigins() {
         long[] received = {0};
-        says.put(B, () -> HoldAnswer.queued(received[0]++));
+        responses.put(B, () -> HoldAnswer.queued(received[0]++));
         CompletableFuture<Long> held = put(2 * MIB);
         time.advance(TIMEOUT.multipliedBy(3));
         assertThat(held).isNotDone();
 
-        says.put(B, () -> HoldAnswer.queued(received[0]));
+        responses.put(B, () -> HoldAnswer.queued(received[0]));
         time.advance(TIMEOUT.multipliedBy(2));
         assertThat(held).isCompletedExceptionally();
     }
@@ -418,13 +418,13 @@ class WriteQuorumTest {
     @Test
     void aPutTimesOutIfTheVoterRepeatedlyStartsTheFetchWithoutReceivingAByte() {
         long[] received = {0};
-        says.put(B, () -> HoldAnswer.queued(received[0]++));
+        responses.put(B, () -> HoldAnswer.queued(received[0]++));
         CompletableFuture<Long> held = put(2 * MIB);
         for (int turn = 1; turn <= 4; turn++) {
-            says.put(B, () -> HoldAnswer.fetching(0));
+            responses.put(B, () -> HoldAnswer.fetching(0));
             time.advance(Duration.ofSeconds(2));
             assertThat(held).as("in turn %d", turn).isNotDone();
-            says.put(B, () -> HoldAnswer.queued(received[0]++));
+            responses.put(B, () -> HoldAnswer.queued(received[0]++));
             time.advance(TIMEOUT.multipliedBy(2));
         }
 
@@ -435,10 +435,10 @@ class WriteQuorumTest {
     void aPutReturnsSoonAfterItsLastChunk() {
         long[] received = {0};
         for (int millis = 5_000; millis < 6_000; millis += 250) {
-            says.put(B, () -> HoldAnswer.fetching(received[0]++));
+            responses.put(B, () -> HoldAnswer.fetching(received[0]++));
             CompletableFuture<Long> held = put(2 * MIB);
             time.advance(Duration.ofMillis(millis));
-            hasRound(B, manifest.round());
+            holdsForRound(B, manifest.round());
             time.advance(Duration.ofMillis(200));
             assertThat(held).isCompleted();
         }
@@ -446,8 +446,8 @@ class WriteQuorumTest {
 
     @Test
     void aPutFailsAtOnceIfTheFiltersOfTooManyVotersExcludeTheFile() {
-        says.put(B, () -> HoldAnswer.NOT_WANTED);
-        says.put(C, () -> HoldAnswer.NOT_WANTED);
+        responses.put(B, () -> HoldAnswer.NOT_WANTED);
+        responses.put(C, () -> HoldAnswer.NOT_WANTED);
         assertThat(put(10))
                 .isCompletedExceptionally()
                 .failsWithin(Duration.ZERO)
@@ -460,9 +460,9 @@ class WriteQuorumTest {
 
     @Test
     void theErrorOfAFailedPutDoesNotNameAVoterThatHadNoTimeToReply() {
-        says.put(B, () -> HoldAnswer.NOT_WANTED);
-        says.put(C, () -> HoldAnswer.NOT_WANTED);
-        CompletableFuture<Long> held = holders.hold(List.of(file(10)), 3, true);
+        responses.put(B, () -> HoldAnswer.NOT_WANTED);
+        responses.put(C, () -> HoldAnswer.NOT_WANTED);
+        CompletableFuture<Long> held = quorum.hold(List.of(file(10)), 3, true);
         time.runAll();
 
         assertThat(held)
@@ -475,7 +475,7 @@ class WriteQuorumTest {
     /** A node that has lost log entries sends the same reply as an overloaded one. */
     @Test
     void theErrorOfAFailedPutSaysThatABusyVoterMayBeCatchingUp() {
-        says.put(B, () -> HoldAnswer.BUSY);
+        responses.put(B, () -> HoldAnswer.BUSY);
         CompletableFuture<Long> held = put(10);
         time.advance(TIMEOUT.multipliedBy(2));
         assertThat(held)
@@ -500,27 +500,27 @@ class WriteQuorumTest {
 
     @Test
     void aCallerCanRequireFewerOrMoreCopiesThanAMajority() {
-        assertThat(holders.hold(List.of(file(10)), 1, true)).isCompleted();
-        assertThat(asked).isEmpty();
-        hasRound(B, manifest.round());
-        CompletableFuture<Long> three = holders.hold(List.of(file(10)), 3, true);
+        assertThat(quorum.hold(List.of(file(10)), 1, true)).isCompleted();
+        assertThat(requestedMembers).isEmpty();
+        holdsForRound(B, manifest.round());
+        CompletableFuture<Long> three = quorum.hold(List.of(file(10)), 3, true);
         time.runAll();
         assertThat(three).isNotDone();
-        hasRound(C, manifest.round());
+        holdsForRound(C, manifest.round());
         time.advance(Duration.ofSeconds(2));
         assertThat(three).isCompleted();
     }
 
     @Test
     void aSinglePutDoesNotWaitBehindBulkPuts() {
-        hasRound(B, manifest.round());
+        holdsForRound(B, manifest.round());
         List<CompletableFuture<Long>> bulk = new ArrayList<>();
         for (int i = 0; i < 3_000; i++) {
             bulk.add(begin(10, true));
         }
-        bulk.add(holders.hold(Collections.nCopies(3_000, file(10)), 0, true));
+        bulk.add(quorum.hold(Collections.nCopies(3_000, file(10)), 0, true));
         CompletableFuture<Integer> requests =
-                holders.hold(List.of(file(10)), 0, true).thenApply(round -> Collections.frequency(asked, B));
+                quorum.hold(List.of(file(10)), 0, true).thenApply(round -> Collections.frequency(requestedMembers, B));
         time.runAll();
         assertThat(requests).as("one request of the tree, then its own").isCompletedWithValue(2);
         assertThat(bulk).allSatisfy(put -> assertThat(put).isCompleted());
@@ -531,55 +531,55 @@ class WriteQuorumTest {
     void aVoterWithABacklogGetsOneBulkRequestAtATime() {
         voters.remove(C);
         int[] inFlight = {0};
-        int[] most = {0};
-        says.put(B, () -> {
-            most[0] = Math.max(most[0], ++inFlight[0]);
+        int[] maxInFlight = {0};
+        responses.put(B, () -> {
+            maxInFlight[0] = Math.max(maxInFlight[0], ++inFlight[0]);
             time.runAll();
             inFlight[0]--;
             return HoldAnswer.queued(0);
         });
-        var unused = holders.hold(Collections.nCopies(500, file(10)), 0, true);
+        var unused = quorum.hold(Collections.nCopies(500, file(10)), 0, true);
         time.runAll();
 
-        assertThat(asked).hasSize(4);
-        assertThat(most[0]).isEqualTo(1);
+        assertThat(requestedMembers).hasSize(4);
+        assertThat(maxInFlight[0]).isEqualTo(1);
     }
 
     @Test
     void aBatchStopsWaitingAfterTheFirstResponseThatGivesOneOfItsPutsAQuorum() {
-        hasRound(B, manifest.round());
-        hasRound(C, manifest.round());
+        holdsForRound(B, manifest.round());
+        holdsForRound(C, manifest.round());
         waiting.add(file(20));
         List<Need> needs = List.of(need(10, 0, false), need(20, 0, false), need(30, 3, false), need(40, 0, false));
 
-        CompletableFuture<List<Boolean>> held = holders.hold(needs)
+        CompletableFuture<List<Boolean>> held = quorum.hold(needs)
                 .thenApply(answered ->
                         needs.stream().map(need -> need.held().isDone()).toList());
         time.runAll();
 
         assertThat(held).isCompletedWithValue(List.of(true, false, false, true));
-        assertThat(asked).containsExactlyInAnyOrder(B, C);
+        assertThat(requestedMembers).containsExactlyInAnyOrder(B, C);
     }
 
     @Test
     void aBatchWithoutAQuorumStopsWaitingWhenEachMemberHasRespondedOrFailed() {
-        says.put(B, () -> HoldAnswer.NO_ROOM);
+        responses.put(B, () -> HoldAnswer.NO_ROOM);
         CompletableFuture<Integer> requests =
-                holders.hold(List.of(need(10, 0, false))).thenApply(answered -> asked.size());
+                quorum.hold(List.of(need(10, 0, false))).thenApply(answered -> requestedMembers.size());
         time.runAll();
         assertThat(requests).isCompletedWithValue(2);
     }
 
     @Test
     void manyFilesShareARequest() {
-        hasRound(B, manifest.round());
-        hasRound(C, manifest.round());
+        holdsForRound(B, manifest.round());
+        holdsForRound(C, manifest.round());
         List<CompletableFuture<Long>> puts = new ArrayList<>();
         for (int i = 0; i < 200; i++) {
-            puts.add(holders.hold(List.of(file(10)), 0, true));
+            puts.add(quorum.hold(List.of(file(10)), 0, true));
         }
         time.runAll();
         assertThat(puts).allSatisfy(put -> assertThat(put).isCompleted());
-        assertThat(asked).hasSizeLessThan(20);
+        assertThat(requestedMembers).hasSizeLessThan(20);
     }
 }

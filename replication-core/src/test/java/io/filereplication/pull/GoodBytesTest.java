@@ -475,7 +475,7 @@ class GoodBytesTest {
 
     /** If hashing did not count as progress, a put would time out on a member that hashes a huge file. */
     @Test
-    void hashedBytesCountAsProgress() {
+    void aHoldResponseReportsTheBytesHashedSoFarAsProgress() {
         damage(OTHER, LARGE, true);
         List<HoldAnswer> beforeFetch = new ArrayList<>();
         node.fetcher.hook = () -> beforeFetch.add(request(file()));
@@ -534,7 +534,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void aDamagedFileIsNotRestored() {
+    void aDamagedFileCannotBeRestoredFromTheTrash() {
         damage(PATH, SMALL, true);
         LocalFiles files = node.files.files();
 

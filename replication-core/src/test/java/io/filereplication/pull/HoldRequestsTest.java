@@ -53,7 +53,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void aPublishedFileIsHeldWithoutAFetch() {
+    void aHoldRequestForAnAlreadyPublishedFileSucceedsWithoutAFetch() {
         node.fetcher.has(A, SMALL);
         node.manifest.register(PATH, SMALL, A);
         node.run();

@@ -42,7 +42,7 @@ final class OneNode implements AutoCloseable {
     Function<FilePath, List<NodeId>> resolver = path -> List.copyOf(candidates);
 
     private final CompletableFuture<Void> opened = new CompletableFuture<>();
-    final List<String> heard = new ArrayList<>();
+    final List<String> events = new ArrayList<>();
     /** One line for each switch, such as {@code +[new] -[old]}. */
     final List<String> switches = new ArrayList<>();
     /** Removed paths that were reported to the application. */
@@ -73,7 +73,7 @@ final class OneNode implements AutoCloseable {
                 manifest,
                 files.files(),
                 new PullerPeers(fetcher, (origin, path) -> resolver.apply(path), this::members),
-                new PullerHost(opened, new Ears(), Runnable::run, scheduler, this::wallClock, new Random(7)));
+                new PullerHost(opened, new EventRecorder(), Runnable::run, scheduler, this::wallClock, new Random(7)));
         manifest.listener(puller);
     }
 
@@ -178,7 +178,7 @@ final class OneNode implements AutoCloseable {
         files.close();
     }
 
-    private final class Ears implements FileEvents {
+    private final class EventRecorder implements FileEvents {
         @Override
         public void onSwitched(List<FileEntry> published, List<FileEntry> gone) {
             switches.add("+" + paths(published) + " -" + paths(gone));
@@ -190,23 +190,23 @@ final class OneNode implements AutoCloseable {
 
         @Override
         public void onPublished(FileEntry entry) {
-            heard.add("published " + entry.version());
+            events.add("published " + entry.version());
         }
 
         @Override
         public void onReplaced(FileEntry before, FileEntry entry) {
-            heard.add("replaced " + before.version() + " by " + entry.version());
+            events.add("replaced " + before.version() + " by " + entry.version());
         }
 
         @Override
         public void onRemoved(FileEntry entry) {
-            heard.add("removed " + entry.version());
+            events.add("removed " + entry.version());
             removed.add(entry.path());
         }
 
         @Override
         public void onReadinessChanged(boolean ready) {
-            heard.add("ready " + ready);
+            events.add("ready " + ready);
         }
     }
 }

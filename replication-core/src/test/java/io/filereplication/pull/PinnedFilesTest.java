@@ -46,7 +46,7 @@ class PinnedFilesTest {
             node.run();
 
             assertThat(pinned.firstMissing()).isNull();
-            assertThat(node.heard).doesNotContain("published " + first.version());
+            assertThat(node.events).doesNotContain("published " + first.version());
         }
     }
 

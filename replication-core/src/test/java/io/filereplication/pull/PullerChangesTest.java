@@ -141,11 +141,11 @@ class PullerChangesTest {
         node.assertNotHere(MERGED);
         assertThat(node.puller.unavailable(10)).containsExactly(merged.get(1).version());
 
-        node.heard.clear();
+        node.events.clear();
         arrives(INDEX);
         merged.forEach(node::assertHere);
         assertThat(node.switches).containsExactly("+[1] -[]", "+[2] -[]", "+[index, merged] -[1, 2]");
-        assertThat(node.heard)
+        assertThat(node.events)
                 .containsExactly(
                         "removed " + one.version(),
                         "removed " + two.version(),
@@ -177,7 +177,7 @@ class PullerChangesTest {
         FileEntry again = change("merged again", List.of(INDEX), MERGED).get(0);
         node.assertHere(again);
         node.assertNotHere(one.path());
-        assertThat(node.heard).noneMatch(event -> event.contains(MERGED.value()));
+        assertThat(node.events).noneMatch(event -> event.contains(MERGED.value()));
     }
 
     @Test
@@ -244,7 +244,7 @@ class PullerChangesTest {
 
     /** A symbolic link below the storage root is one way to block a path. */
     @Test
-    void aBlockedPathStopsOnlyItsOwnChange() {
+    void anUnwritablePathBlocksOnlyTheChangeThatContainsIt() {
         block("link/");
         List<FileEntry> blocked = change("1", List.of(FilePath.of("link/a"), FilePath.of("b")));
         List<FileEntry> others = change("2", List.of(MERGED, INDEX));
@@ -320,7 +320,7 @@ class PullerChangesTest {
      * minute.
      */
     @Test
-    void aBlockedPathDoesNotStopANodeThatCatchesUp() {
+    void catchUpPublishesTheOtherFilesAfterATimeoutIfOnePathIsUnwritable() {
         FileEntry one = change("1", List.of(FilePath.of("1"))).get(0);
         try (OneNode restarted = node.restarted(settings -> settings)) {
             restarted.files.disk.block(name -> name.equals("index"));

@@ -251,13 +251,13 @@ class PullerLanesTest {
         try (OneNode filteredNode = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
             byte[] content = OneNode.content("part");
             filteredNode.fetcher.has(A, content);
-            filteredNode.heard.clear();
+            filteredNode.events.clear();
 
             FileEntry entry = filteredNode.manifest.register(FilePath.of(FilePath.HIDDEN_PREFIX + "part"), content, A);
             filteredNode.run();
 
             filteredNode.assertHere(entry);
-            assertThat(filteredNode.heard).isEmpty();
+            assertThat(filteredNode.events).isEmpty();
         }
     }
 }

@@ -174,7 +174,7 @@ class PullerLivenessTest {
         node.started();
         assertThat(node.files.partial()).isEmpty();
         node.assertNotHere(PATH);
-        assertThat(node.heard).contains("removed " + deleted.version());
+        assertThat(node.events).contains("removed " + deleted.version());
     }
 
     /** Guards against: empty files are refused as a bad offset. */
@@ -231,7 +231,7 @@ class PullerLivenessTest {
         FileEntry entry = node.manifest.register(PATH, CONTENT, SELF);
         node.run();
         node.assertHere(entry);
-        assertThat(node.heard).contains("published " + entry.version());
+        assertThat(node.events).contains("published " + entry.version());
         assertThat(node.count("pulled_bytes")).isZero();
     }
 

@@ -26,7 +26,7 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Lost or wrong data and false readiness: failures that the puller prevents. */
+/** Tests that the puller loses no data, publishes no wrong data, and does not report readiness too early. */
 class PullerLossTest {
     private static final byte[] OLD = content("the old content");
     private static final byte[] NEW = content("the new content");
@@ -55,7 +55,7 @@ class PullerLossTest {
     }
 
     @Test
-    void anUnpublishedFileWhoseDeleteASnapshotSkipsIsInTheTrashAfterARestart() throws Exception {
+    void anUnpublishedFileThatASnapshotDeletesIsInTheTrashAfterARestart() throws Exception {
         node.started();
         FileEntry held = FakeManifest.entry(PATH, OLD, A, new Lsn(1, 0));
         node.files.files().keep(List.of(StoreFixture.receive(node.files.files(), held, OLD)));
@@ -87,9 +87,9 @@ class PullerLossTest {
         assertThat(node.count("checksum_mismatch")).isZero();
     }
 
-    /** Guards against: no peer is known, and readiness opens with nothing pulled. */
+    /** Guards against: no peer is known, and the node reports ready although it has pulled nothing. */
     @Test
-    void withoutPeersAFileStaysMissingAndReadinessClosedUntilThereAreSome() {
+    void aNodeWithAMissingFileIsNotReadyUntilAPeerBecomesKnown() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
         node.fetcher.has(A, NEW);
         node.candidates.clear();
@@ -109,7 +109,7 @@ class PullerLossTest {
 
     /** Guards against: a resumed fetch mixes the contents of two files. */
     @Test
-    void resumeHashesAndContinuesThePartialBytesNeverThePublishedOnes() {
+    void aResumedFetchContinuesThePartialFileAndNotThePublishedOlderVersion() {
         byte[] before = new byte[3 << 20];
         Arrays.fill(before, (byte) 1);
         byte[] after = before.clone();
@@ -153,7 +153,7 @@ class PullerLossTest {
         FileEntry updated = node.manifest.register(PATH, NEW, A);
         node.run();
         node.assertHere(updated);
-        assertThat(node.heard).contains("replaced " + old.version() + " by " + updated.version());
+        assertThat(node.events).contains("replaced " + old.version() + " by " + updated.version());
     }
 
     /** Guards against: an update during a pull is dropped as a duplicate. */
@@ -170,7 +170,7 @@ class PullerLossTest {
         node.manifest.register(PATH, OLD, A);
         node.run();
         node.assertHere(updated[0]);
-        assertThat(node.heard).containsExactly("ready true", "published " + updated[0].version());
+        assertThat(node.events).containsExactly("ready true", "published " + updated[0].version());
         assertThat(node.count("superseded")).isEqualTo(1);
         assertThat(node.count("pulled_bytes")).as("the old fetch was finished").isEqualTo(OLD.length + NEW.length);
     }
@@ -209,7 +209,7 @@ class PullerLossTest {
 
     /** A file is removed only if the manifest has no entry for its path at this moment. */
     @Test
-    void aDeleteLeavesAFileThatWasRegisteredAgainMeanwhile() {
+    void aDeleteDoesNotRemoveAFileThatWasRegisteredAgainMeanwhile() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
         node.files.has(old, OLD);
         node.started();
@@ -223,7 +223,7 @@ class PullerLossTest {
 
     /** The same content is registered again, and no peer can send it. */
     @Test
-    void aDeleteLeavesTheOnlyCopyOfContentThatIsRegisteredAgain() {
+    void aDeleteDoesNotRemoveTheOnlyCopyOfContentThatIsRegisteredAgain() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
         node.files.has(old, OLD);
         node.started();
@@ -237,7 +237,7 @@ class PullerLossTest {
 
     /** The file is registered again while the removal changes names on the disk. The kept copy is published without a fetch. */
     @Test
-    void aFileThatIsRegisteredAgainWhileItIsBeingRemovedIsHereInTheEnd() {
+    void aFileThatIsRegisteredAgainDuringItsRemovalIsPublishedWithoutAFetch() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
         node.files.has(old, OLD);
         node.started();
@@ -253,14 +253,14 @@ class PullerLossTest {
         assertThat(node.removed).containsExactly(PATH);
         node.assertHere(again.get(0));
         assertThat(node.fetcher.asked).isEmpty();
-        assertThat(node.heard)
+        assertThat(node.events)
                 .endsWith(
                         "removed " + old.version(), "published " + again.get(0).version());
     }
 
     /** Guards against: after an installed snapshot, new files are not pulled, and deleted files stay. */
     @Test
-    void whatASnapshotBringsIsPulledAndWhatItLacksIsRemoved() {
+    void afterASnapshotNewFilesArePulledAndFilesAbsentFromItAreRemoved() {
         FilePath gone = FilePath.of("db/t/gone");
         FileEntry kept = node.manifest.register(PATH, OLD, A);
         FileEntry removed = node.manifest.register(gone, OLD, A);
@@ -277,12 +277,12 @@ class PullerLossTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
         node.assertNotHere(gone);
         node.assertHere(kept);
-        assertThat(node.heard).containsSubsequence("ready true", "ready false", "ready true");
+        assertThat(node.events).containsSubsequence("ready true", "ready false", "ready true");
     }
 
     /** A scan is requested before the new manifest is ready. Removals must not wait for the next periodic scan. */
     @Test
-    void whatASnapshotLacksIsRemovedThoughTheScanWasAskedForBeforeItWasInPlace() {
+    void aFileAbsentFromASnapshotIsRemovedOnceTheSnapshotHasFinishedLoading() {
         FilePath gone = FilePath.of("db/t/gone");
         FileEntry removed = node.manifest.register(gone, OLD, A);
         node.files.has(removed, OLD);
@@ -299,7 +299,7 @@ class PullerLossTest {
 
     /** A missing file is not in the snapshot, so readiness no longer needs the file. */
     @Test
-    void readinessDoesNotWaitForWhatTheSnapshotLacks() {
+    void aNodeBecomesReadyWhenASnapshotNoLongerListsItsMissingFile() {
         node.manifest.register(PATH, OLD, A);
         node.started();
         node.advance(Duration.ofHours(1));
@@ -321,7 +321,7 @@ class PullerLossTest {
 
     /** An entry counts as queued only if the queue has accepted the entry. */
     @Test
-    void anEntryThatFindsNoRoomIsNeverCountedAsEnqueued() {
+    void aFileThatOverflowsTheQueueIsCountedAsDeferredAndNotAsEnqueued() {
         OneNode small = new OneNode(settings -> settings.queueSize(1).workers(1));
         try {
             small.started();
@@ -335,9 +335,9 @@ class PullerLossTest {
         }
     }
 
-    /** Guards against: an error in a scan, or a file that no peer can send, keeps readiness closed for ever. */
+    /** Guards against: an error in a scan, or a file that no peer can send, keeps the node from ever becoming ready. */
     @Test
-    void aScanThatBreaksOffIsRepeated() {
+    void aScanThatThrowsIsRepeated() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
         node.fetcher.has(A, NEW);
         node.files.hook = call -> {
@@ -353,9 +353,12 @@ class PullerLossTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** A file that no peer can send is reported as unavailable. A setting decides if such a file keeps readiness closed. */
+    /**
+     * A file that no peer can send is reported as unavailable. A setting decides if such a file keeps the node from
+     * becoming ready.
+     */
     @Test
-    void anUnavailableFileKeepsReadinessClosedOnlyWhereThatIsSet() {
+    void anUnavailableFileBlocksReadinessOnlyIfSoConfigured() {
         for (boolean blocks : new boolean[] {true, false}) {
             OneNode one = new OneNode(settings -> settings.unavailableBlocksReadiness(blocks));
             try {
@@ -444,7 +447,7 @@ class PullerLossTest {
 
     /** The Raft directory was restored from a backup that is older than the files. */
     @Test
-    void filesYoungerThanTheManifestStopEveryRemovalUntilAnOperatorTrustsIt() throws StorageException {
+    void filesNewerThanTheManifestBlockAllRemovalsUntilAnOperatorAcceptsTheManifest() throws StorageException {
         FilePath other = FilePath.of("other");
         FilePath older = FilePath.of("a/older");
         node.files.has(FakeManifest.entry(older, NEW, A, new Lsn(1, 0)), NEW);
@@ -468,9 +471,12 @@ class PullerLossTest {
         assertThat(node.removed).containsExactlyInAnyOrder(PATH, older, other);
     }
 
-    /** After the log has passed the versions of the files, they look valid. The files must stay protected after a restart. */
+    /**
+     * Once the log has grown beyond the log indexes of the files, the mismatch can no longer be detected. So the
+     * protection of the files must survive a restart.
+     */
     @Test
-    void filesOfAnotherManifestStayUntouchedByLaterProcessesToo() {
+    void filesNewerThanTheManifestStayProtectedAfterARestart() {
         node.files.has(FakeManifest.entry(PATH, NEW, A, new Lsn(5_000, 0)), NEW);
         node.manifest.install(3, List.of());
         node.files.failures.put("opened", new StorageException("expected by the test"));
@@ -493,7 +499,7 @@ class PullerLossTest {
      * log. Both files are replaced and kept.
      */
     @Test
-    void whatIsRegisteredAfterTheLogBeganAgainReplacesWhatIsHere() {
+    void filesRegisteredInARecreatedLogReplaceLocalFilesAndMoveThemToTheTrash() {
         FilePath late = FilePath.of("late");
         node.files.has(FakeManifest.entry(PATH, OLD, A, new Lsn(3, 0)), OLD);
         node.files.has(FakeManifest.entry(late, OLD, A, new Lsn(5_000, 0)), OLD);
@@ -513,11 +519,11 @@ class PullerLossTest {
     }
 
     /**
-     * The Raft directory was deleted, and the new log has passed the versions of the files, so that they look valid.
-     * Nothing is removed, also after restarts, until an operator accepts the new log.
+     * The Raft directory was deleted, and the new log has grown beyond the log indexes of the files, so the indexes
+     * reveal no mismatch. Nothing is removed, also after restarts, until an operator accepts the new log.
      */
     @Test
-    void theLogOfAnotherHistoryRemovesNothing() throws StorageException {
+    void noFileIsRemovedAfterTheRaftLogIsRecreatedUntilAnOperatorAcceptsIt() throws StorageException {
         node.started();
         node.fetcher.has(A, NEW);
         FileEntry old = node.manifest.register(PATH, NEW, A);
@@ -549,7 +555,7 @@ class PullerLossTest {
 
     /** A running node joins a cluster that has another log. */
     @Test
-    void anInstalledSnapshotOfAnotherHistoryRemovesNothing() {
+    void aSnapshotFromAnUnrelatedRaftLogRemovesNoFile() {
         node.started();
         node.fetcher.has(A, NEW);
         node.manifest.register(PATH, NEW, A);
@@ -563,9 +569,12 @@ class PullerLossTest {
         assertThat(node.puller.problem()).isPresent();
     }
 
-    /** The store records the history of the manifest before the first file. A crash therefore never leaves files of an unknown history. */
+    /**
+     * The store records the id of the Raft log before it receives the first file, so a crash never leaves files that
+     * belong to an unknown log.
+     */
     @Test
-    void noFileIsReceivedBeforeTheHistoryOfTheManifestIsNoted() {
+    void noFileIsReceivedBeforeTheIdOfTheRaftLogIsRecorded() {
         List<String> calls = new ArrayList<>();
         node.files.hook = calls::add;
         node.files.failures.put("opened", new StorageException("expected by the test"));
@@ -581,7 +590,7 @@ class PullerLossTest {
 
     /** Guards against: a partitioned node with an old manifest says that it is ready. */
     @Test
-    void readinessStaysClosedUntilTheWriterSessionIsOpen() {
+    void aNodeIsNotReadyUntilItsWriterSessionIsOpen() {
         node.puller.start();
         node.puller.runCatchUp();
         node.advance(Duration.ofHours(1));
@@ -594,7 +603,7 @@ class PullerLossTest {
 
     /** The peer answers that the partial bytes are wrong. No peer is reported as corrupt. */
     @Test
-    void aBadTailOfOurOwnBlamesNobody() {
+    void aCorruptPartialFileDoesNotCountAgainstThePeer() {
         byte[] big = new byte[(2 << 20) + 5];
         Arrays.fill(big, (byte) 3);
         FileEntry entry = FakeManifest.entry(PATH, big, A, new Lsn(0, 0));
@@ -613,9 +622,9 @@ class PullerLossTest {
         assertThat(node.fetcher.reported).isEmpty();
     }
 
-    /** A failed file stays missing and keeps readiness closed until the file is here. */
+    /** A file whose pull has failed still counts as missing, and the node is not ready until the file arrives. */
     @Test
-    void aFailedFileStaysKnownAndIsTriedAgainByItself() {
+    void aFailedPullBlocksReadinessAndIsRetriedAutomatically() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
         node.fetcher.always(
                 A, ScriptedFetcher.fails(() -> new FetchException(FetchException.Kind.UNREACHABLE, "down")));
@@ -652,7 +661,7 @@ class PullerLossTest {
 
     /** The only copy is damaged, and an operator copies the file from a backup to its path. */
     @Test
-    void aGoodCopyInPlaceOfADamagedOneIsFoundByTheNextTry() {
+    void theNextAttemptAcceptsAnIntactFileThatWasCopiedOverTheDamagedOne() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);
         node.files.write(PATH, new byte[NEW.length]);
         node.started();
@@ -685,12 +694,12 @@ class PullerLossTest {
         node.run();
         assertThat(renames).hasSize(1);
         node.assertNotHere(PATH);
-        assertThat(node.heard).hasSize(3).last().asString().startsWith("removed");
+        assertThat(node.events).hasSize(3).last().asString().startsWith("removed");
     }
 
     /** A put can hold the only copy of a file, so its node publishes the file even if the filter excludes the path. */
     @Test
-    void whatWasPutHereIsPublishedHereWhateverTheFilterWants() {
+    void theOriginPublishesItsOwnPutEvenIfItsFilterExcludesThePath() {
         node.close();
         node = new OneNode(settings -> settings.filter((path, attributes) -> false));
         node.started();
@@ -711,7 +720,7 @@ class PullerLossTest {
         node.files.disk.failReads(PATH.value()::equals);
         node.advance(Duration.ofDays(2));
         assertThat(node.fetcher.asked).isNotEmpty();
-        assertThat(node.heard).contains("replaced " + entry.version() + " by " + entry.version());
+        assertThat(node.events).contains("replaced " + entry.version() + " by " + entry.version());
         node.assertHere(entry);
     }
 }

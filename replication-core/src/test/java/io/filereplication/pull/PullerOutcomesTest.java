@@ -65,7 +65,7 @@ class PullerOutcomesTest {
         node.run();
 
         node.assertHere(entry);
-        assertThat(node.heard)
+        assertThat(node.events)
                 .containsOnlyOnce("published " + entry.version())
                 .noneMatch(event -> event.startsWith("replaced"));
     }
@@ -369,7 +369,7 @@ class PullerOutcomesTest {
         node.run();
         node.manifest.delete(below);
         node.run();
-        assertThat(node.heard)
+        assertThat(node.events)
                 .containsExactly(
                         "ready true",
                         "published " + first.version(),
@@ -589,7 +589,7 @@ class PullerOutcomesTest {
 
     /** The node is closed before it knows a leader, and its session is opened during the close. */
     @Test
-    void aWriterSessionThatOpensAfterTheCloseIsHarmless() {
+    void noScanRunsIfTheWriterSessionOpensAfterThePullerIsClosed() {
         node.puller.start();
         node.puller.close();
         node.openSession();

@@ -279,7 +279,7 @@ class PullerPromisesTest {
             assertThat(filteredNode.files.files().deleted(""))
                     .extracting(DeletedFile::entry)
                     .containsExactly(own);
-            assertThat(filteredNode.heard).contains("removed " + own.version());
+            assertThat(filteredNode.events).contains("removed " + own.version());
             assertThat(filteredNode.fetcher.asked).isEmpty();
         }
     }

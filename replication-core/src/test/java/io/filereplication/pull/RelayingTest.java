@@ -19,7 +19,7 @@ final class RelayingTest {
     private static final NodeId SELF = NodeId.of("n3");
 
     @Test
-    void aRelayIsNoLongerAwaitedWhenANewOrderPutsItAfterThisNode() {
+    void aNodeStopsWaitingForARelayThatIsMovedBehindItInTheChain() {
         ManualScheduler time = new ManualScheduler();
         Routes routes = Routes.of(
                 SELF,
