@@ -13,21 +13,17 @@ public final class Benchmarks {
             "disk",
             "tls",
             "small-files",
-            "tree",
             "sync",
-            "move",
             "ingest",
             "ingest-links",
             "latency",
             "views",
             "links",
             "distance",
-            "history",
             "groups",
             "s3",
             "release",
             "snapshots",
-            "large-snapshot",
             "large-manifest");
 
     private Benchmarks() {}
@@ -69,22 +65,18 @@ public final class Benchmarks {
             case "transfer" -> new TransferBenchmark(workspace, report, quick).inMemory();
             case "disk" -> new TransferBenchmark(workspace, report, quick).onDisk();
             case "tls" -> new TlsBenchmark(workspace, report, quick).run();
-            case "tree" -> new TreeBenchmark(workspace, report, quick).run();
             case "sync" -> new SyncBenchmark(workspace, report, quick).run();
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
-            case "move" -> new MoveBenchmark(workspace, report, quick).run();
             case "ingest" -> IngestBenchmark.run(workspace, report, IngestSettings.onLoopback(quick));
             case "ingest-links" -> IngestBenchmark.run(workspace, report, IngestSettings.behindLinks(quick));
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "views" -> new ViewsBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();
             case "distance" -> new DistanceBenchmark(workspace, report, quick).run();
-            case "history" -> new RestingCostBenchmark(workspace, report, quick).history();
-            case "groups" -> new RestingCostBenchmark(workspace, report, quick).groups();
+            case "groups" -> new GroupsBenchmark(workspace, report, quick).run();
             case "s3" -> new S3Benchmark(workspace, report, S3BenchmarkSettings.fromProperties(quick)).run();
             case "release" -> new ReleaseBenchmark(workspace, report, quick).run();
             case "snapshots" -> new SnapshotsBenchmark(workspace, report, quick).run();
-            case "large-snapshot" -> new SnapshotsBenchmark(workspace, report, quick).runLarge();
             case "large-manifest" -> new LargeManifestBenchmark(workspace, report, quick).run();
             default -> throw new IllegalArgumentException(name);
         }

@@ -129,16 +129,6 @@ final class ChildNode {
         done("register " + prefix);
     }
 
-    /** Moves all registered files below {@code prefix} below {@code target}, in one change. */
-    void move(String prefix, String target) throws IOException {
-        done("move " + prefix + " " + target);
-    }
-
-    /** The bytes of files that the node has received since its start. */
-    long fetchedBytes() throws IOException {
-        return Long.parseLong(process.send("fetched"));
-    }
-
     /** The bytes of files that the node has sent to {@code receiver} since its start. */
     long sentBytes(ChildNode receiver) throws IOException {
         return Long.parseLong(

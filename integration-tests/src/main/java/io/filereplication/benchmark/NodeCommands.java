@@ -50,8 +50,6 @@ import org.jspecify.annotations.Nullable;
  *                          a followed view with the file
  *   register PREFIX        "ok" after all files in place below PREFIX are registered
  *   delete PREFIX          "ok" after all registered files below PREFIX are deleted from the manifest
- *   move PREFIX TARGET     "ok" after one change has moved all files below PREFIX below TARGET
- *   fetched                bytes of files that this node has received
  *   sent ID                bytes of files that this node has sent to that member
  *   published COUNT        waits until COUNT files were published on this node since the last call:
  *                          time of the last one
@@ -100,8 +98,6 @@ final class NodeCommands {
             case "viewed" -> viewed(arguments.get(0), Path.of(arguments.get(1)));
             case "register" -> register(arguments.get(0));
             case "delete" -> delete(arguments.get(0));
-            case "move" -> move(arguments.get(0), arguments.get(1));
-            case "fetched" -> Long.toString(node.group().pullStats().get(PullNumber.PULLED_BYTES));
             case "sent" -> {
                 PeerServeStats sent = node.group().serveStats().peers().get(NodeId.of(arguments.get(0)));
                 yield Long.toString(sent == null ? 0 : sent.bytes());
@@ -243,16 +239,6 @@ final class NodeCommands {
                 page.forEach(entry -> change.delete(entry.path()));
                 List<FileEntry> unused = change.commitAsync().get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
             }
-        }
-        return "ok";
-    }
-
-    private String move(String prefix, String target) throws Exception {
-        try (FileChange change = node.files().change()) {
-            for (FileEntry entry : node.files().list(prefix + "/", null, Change.MAX_OPERATIONS)) {
-                change.move(entry, FilePath.of(target + entry.path().value().substring(prefix.length())));
-            }
-            List<FileEntry> unused = change.commit();
         }
         return "ok";
     }

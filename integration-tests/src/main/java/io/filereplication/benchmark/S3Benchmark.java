@@ -55,8 +55,7 @@ final class S3Benchmark {
         PUT_LARGE("MB", 1e6, 1),
         GET_LARGE("MB", 1e6, 1.2),
         RANGES_1M("MB", 1e6, 1),
-        PUT_PARTS("MB", 1e6, 1),
-        COPY_LARGE("MB", 1e6, 10);
+        PUT_PARTS("MB", 1e6, 1);
 
         private final String unit;
         private final double divisor;
@@ -108,7 +107,7 @@ final class S3Benchmark {
         if (!S3Stores.isInstalled(store)) {
             describeOnce(name(store) + " is not in the PATH, and is left out");
         } else if (settings.rows().stream()
-                .anyMatch(row -> row != Row.HEAP && (row != Row.CROWD || store == Store.FR))) {
+                .anyMatch(row -> row != Row.HEAP)) {
             try (S3Servers servers = new S3Servers(workspace)) {
                 new Rows(store, servers).run();
             }
@@ -203,10 +202,10 @@ final class S3Benchmark {
             if (!attempt("start", () -> describeOnce(name(store) + ": " + stores.start(store)))) {
                 return;
             }
-            if (has(Row.PUT, Row.GET, Row.LIST) || (has(Row.CROWD) && store == Store.FR)) {
+            if (has(Row.PUT, Row.GET, Row.LIST)) {
                 attempt("small objects", this::small);
             }
-            if (has(Row.LARGE, Row.RANGES, Row.PARTS, Row.COPY)) {
+            if (has(Row.LARGE, Row.RANGES, Row.PARTS)) {
                 attempt("large objects", this::large);
             }
         }
@@ -230,18 +229,15 @@ final class S3Benchmark {
             if (has(Row.PUT)) {
                 attempt("put", this::smallPuts);
             }
-            if (has(Row.GET, Row.LIST, Row.CROWD)) {
+            if (has(Row.GET, Row.LIST)) {
                 workload.fill();
             }
             servers.settle();
             if (has(Row.GET)) {
-                attempt("get", () -> addWarm(Figure.GET_4K, 3, goesOn -> workload.getSmall(servers.size(), goesOn)));
+                attempt("get", () -> addWarm(Figure.GET_4K, 3, workload::getSmall));
             }
             if (has(Row.LIST)) {
                 attempt("list", () -> addWarm(Figure.LIST, 12, workload::list));
-            }
-            if (has(Row.CROWD) && store == Store.FR && turn == 0) {
-                new S3Crowd(servers, workload, stores.httpPort(), settings.time(), report).run();
             }
         }
 
@@ -278,13 +274,12 @@ final class S3Benchmark {
         private void large() throws Exception {
             S3Content warm = S3Content.fresh(Math.min(MAX_WARM_UP_BYTES, settings.largeBytes()));
             workload.putInParts(warm, BUCKET + "/warm", PART_BYTES);
-            workload.copy(warm, BUCKET + "/warm", BUCKET + "/warm-copy");
             servers.settle();
-            workload.get(1, warm, BUCKET + "/warm-copy");
+            workload.get(1, warm, BUCKET + "/warm");
 
             S3Content content = S3Content.fresh(settings.largeBytes());
             String target = BUCKET + "/large";
-            if (has(Row.LARGE, Row.RANGES, Row.COPY)) {
+            if (has(Row.LARGE, Row.RANGES)) {
                 Cost put = cost(servers, () -> workload.put(content, target));
                 // Verifies the put, and fills the caches of each store.
                 workload.get(1, content, target);
@@ -297,13 +292,6 @@ final class S3Benchmark {
                 attempt(
                         "ranges",
                         () -> addWarm(Figure.RANGES_1M, 12, goesOn -> workload.getRanges(content, target, goesOn)));
-            }
-            if (has(Row.COPY)) {
-                String copy = BUCKET + "/copy";
-                attempt(
-                        "copy",
-                        () -> addVerified(
-                                Figure.COPY_LARGE, content, copy, () -> workload.copy(content, target, copy)));
             }
             if (has(Row.PARTS)) {
                 S3Content other = S3Content.fresh(settings.largeBytes());

@@ -29,8 +29,7 @@ record S3BenchmarkSettings(
     enum Store {
         FR,
         MINIO,
-        SEAWEEDFS,
-        GARAGE
+        SEAWEEDFS
     }
 
     enum Row {
@@ -40,8 +39,6 @@ record S3BenchmarkSettings(
         LARGE,
         RANGES,
         PARTS,
-        COPY,
-        CROWD,
         HEAP
     }
 
@@ -51,8 +48,7 @@ record S3BenchmarkSettings(
                 selected("s3.stores", Store.class),
                 selected("s3.rows", Row.class),
                 number("s3.turns", 1, 100),
-                // The slow connections of the crowd would time out after a minute.
-                Duration.ofSeconds(number("s3.seconds", quick ? 1 : 4, 40)),
+                Duration.ofSeconds(number("s3.seconds", quick ? 1 : 4, 3_600)),
                 Duration.ofSeconds(number("s3.warmup", quick ? 1 : 60, 3_600)),
                 number("s3.keys", quick ? 100 : 3_000, 1_000_000),
                 (long) number("s3.mib", quick ? 12 : 1_024, 5_120) << 20,

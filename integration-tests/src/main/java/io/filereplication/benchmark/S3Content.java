@@ -49,7 +49,7 @@ record S3Content(long number, long offset, long bytes) {
         return etag;
     }
 
-    void send(S3Connection connection) throws IOException {
+    private void send(S3Connection connection) throws IOException {
         for (long done = 0; done < bytes; done += PIECE_BYTES) {
             connection.write(piece(done), (int) Math.min(PIECE_BYTES, bytes - done));
         }
@@ -79,7 +79,7 @@ record S3Content(long number, long offset, long bytes) {
     }
 
     /** Throws unless the body continues with these bytes. */
-    void receive(S3Connection connection) throws IOException {
+    private void receive(S3Connection connection) throws IOException {
         byte[] received = RECEIVED.get();
         for (long done = 0; done < bytes; done += PIECE_BYTES) {
             int count = (int) Math.min(PIECE_BYTES, bytes - done);

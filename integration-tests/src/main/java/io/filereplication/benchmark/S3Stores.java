@@ -52,15 +52,9 @@ final class S3Stores {
             case FR -> fr(newestJar(), NODES, "");
             case MINIO -> minio();
             case SEAWEEDFS -> seaweedFs();
-            case GARAGE -> garage();
         };
         servers.awaitBucket();
         return description;
-    }
-
-    /** The port of {@code /health} on our first node. */
-    int httpPort() {
-        return httpPorts.get(0);
     }
 
     /** The log entries that our nodes have proposed. 0 for another store. */
@@ -189,51 +183,6 @@ final class S3Stores {
         return "SeaweedFS " + firstLine(servers.run("weed", "version"))
                 + ": master, volume server, filer and S3 in each node, replication 002, fs.configure -fsync;"
                 + " the filers copy their LevelDB metadata after the reply";
-    }
-
-    private String garage() throws IOException, InterruptedException {
-        String rpcSecret = S3Connection.randomHex(32);
-        for (int node = 0; node < NODES; node++) {
-            int port = FreePorts.next();
-            Path directory = servers.home.resolve("n" + node);
-            String rpc = address(FreePorts.next());
-            Files.writeString(servers.home.resolve(node + ".toml"), """
-                    metadata_dir = "%s/meta"
-                    data_dir = "%s/data"
-                    db_engine = "lmdb"
-                    replication_factor = 3
-                    metadata_fsync = true
-                    data_fsync = true
-                    compression_level = "none"
-                    rpc_bind_addr = "%s"
-                    rpc_public_addr = "%s"
-                    rpc_secret = "%s"
-                    [s3_api]
-                    s3_region = "%s"
-                    api_bind_addr = "%s"
-                    """.formatted(
-                            directory, directory, rpc, rpc, rpcSecret, S3Connection.REGION, address(port)));
-            servers.start(port, Map.of("RUST_LOG", "warn"), List.of("garage", "-c", node + ".toml", "server"));
-        }
-        for (int node = 0; node < NODES; node++) {
-            int number = node;
-            servers.await(() -> {
-                String peer = garage(number, "node id -q");
-                if (number > 0) {
-                    garage(0, "node connect " + peer);
-                }
-                garage(0, "layout assign -c 1T -z zone" + number + " " + peer.split("@", -1)[0]);
-            });
-        }
-        garage(0, "layout apply --version 1");
-        servers.await(() -> garage(0, "key import --yes " + KEY_ID + " " + SECRET));
-        garage(0, "key allow --create-bucket " + KEY_ID);
-        return firstLine(servers.run("garage", "--version"))
-                + ": replication_factor 3, metadata_fsync, data_fsync, LMDB, no compression";
-    }
-
-    private String garage(int node, String arguments) throws IOException, InterruptedException {
-        return servers.run(("env RUST_LOG=error garage -c " + node + ".toml " + arguments).split(" ", -1));
     }
 
     /** The path of a socket must be short. */

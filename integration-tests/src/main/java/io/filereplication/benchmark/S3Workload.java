@@ -72,12 +72,12 @@ final class S3Workload {
         content.put(connection, BUCKET + "/new/" + content.number() % DIRECTORIES + "/" + content.number());
     }
 
-    /** Reads random objects from the first {@code nodes} servers, and returns their number. */
-    long getSmall(int nodes, LongPredicate goesOn) throws IOException, InterruptedException {
-        return repeat(CONNECTIONS, nodes, goesOn, (connection, number) -> getSmall(connection));
+    /** Reads random objects from all servers, and returns their number. */
+    long getSmall(LongPredicate goesOn) throws IOException, InterruptedException {
+        return repeat(CONNECTIONS, servers.size(), goesOn, (connection, number) -> getSmall(connection));
     }
 
-    void getSmall(S3Connection connection) throws IOException {
+    private void getSmall(S3Connection connection) throws IOException {
         int key = ThreadLocalRandom.current().nextInt(listed.length);
         listed[key].get(connection, BUCKET + "/" + listedKey(key));
     }
@@ -150,15 +150,6 @@ final class S3Workload {
 
     long get(int server, S3Content content, String target) throws IOException {
         once(server, (connection, number) -> content.get(connection, target));
-        return content.bytes();
-    }
-
-    long copy(S3Content content, String source, String target) throws IOException {
-        once(
-                0,
-                (connection, number) -> connection
-                        .call("PUT", target, Map.of("x-amz-copy-source", source), new byte[0])
-                        .requireSuccess());
         return content.bytes();
     }
 

@@ -26,7 +26,6 @@ final class SnapshotsBenchmark {
     private final String memberPeer = ChildNode.newPeer(2);
     private final Path directory;
     private final Path leaderHome;
-    private String heap = "-Xmx3g";
 
     /** The number of values in the leader's snapshot. */
     private int values;
@@ -61,21 +60,6 @@ final class SnapshotsBenchmark {
         write(values / 20);
         String goal = String.format(Locale.ROOT, "the new %.1f MB", (snapshotBytes() - before) / 1e6);
         add("second_install", "MB", goal, compare(1, this::sentForSecond), sent -> sent / 1e6);
-    }
-
-    /** A snapshot of 10 GB, between servers with a heap of 256 MB. The time is -1 if a server runs out of memory. */
-    void runLarge() throws Exception {
-        generate(quick ? 1_000 : 10_000);
-        heap = "-Xmx256m";
-        Runs<Both<Double>> times = compare(1, ships -> {
-            try {
-                return seconds(ships);
-            } catch (NoMemory e) {
-                System.err.println(e.getMessage());
-                return -1.0;
-            }
-        });
-        add("install_10g_with_256m_heap", "s", "works", times, Double::doubleValue);
     }
 
     private void generate(int count) throws Exception {
@@ -237,12 +221,6 @@ final class SnapshotsBenchmark {
         throw new IOException("/proc/net/dev has no interface lo");
     }
 
-    private static final class NoMemory extends IOException {
-        NoMemory(String message) {
-            super(message);
-        }
-    }
-
     /** One server in its own process. */
     private final class Server implements AutoCloseable {
         private final ChildProcess process;
@@ -254,7 +232,7 @@ final class SnapshotsBenchmark {
             // RocksDB's library is written to the temporary directory, and stays when the process is killed.
             process = new ChildProcess(
                     workspace,
-                    List.of(heap, "-Djava.io.tmpdir=" + directory),
+                    List.of("-Xmx3g", "-Djava.io.tmpdir=" + directory),
                     StoreMain.class,
                     List.of(home.toString(), Boolean.toString(ships), peer, leaderPeer, memberPeer),
                     log);
@@ -269,7 +247,7 @@ final class SnapshotsBenchmark {
             logBytes = Files.size(log);
             for (String line : logBytes == before ? List.<String>of() : Files.readAllLines(log)) {
                 if (line.contains("MemoryError")) {
-                    throw new NoMemory(log.getFileName() + ": " + line);
+                    throw new IOException(log.getFileName() + ": " + line);
                 }
             }
         }

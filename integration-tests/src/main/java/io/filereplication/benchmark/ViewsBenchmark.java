@@ -10,7 +10,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 
 /**
- * The benchmark {@code views}: one of three nodes follows a prefix, and puts small files there. The prefix has {@code -Dviews.files} files,
+ * The benchmark {@code views}: one of three nodes follows a prefix, and puts small files there. The prefix has 100,000 files,
  * or a tenth of them. If {@code -Dbenchmark.released.jar} names the command-line jar of a release, each row is measured for that build too.
  */
 final class ViewsBenchmark {
@@ -28,7 +28,7 @@ final class ViewsBenchmark {
         this.workspace = workspace;
         this.report = report;
         this.quick = quick;
-        this.files = Integer.getInteger("views.files", quick ? 10_000 : 100_000);
+        this.files = quick ? 10_000 : 100_000;
     }
 
     /** The processor time of the following node for each put, the medians of both delays, and the share of the files that were linked again. */

@@ -44,7 +44,7 @@ import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
  */
 public final class S3Connection implements AutoCloseable {
     public static final String REGION = "us-east-1";
-    /** The key of all connections of this process. It has the only form that Garage accepts. */
+    /** The key of all connections of this process. */
     public static final String KEY_ID = "GK" + randomHex(12);
 
     public static final String SECRET = randomHex(32);

@@ -8,30 +8,17 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The costs that do not come from files: the heap of a long log, and the sockets and processor time of idle groups. If {@code
+ * The benchmark {@code groups}: the sockets and processor time of idle groups. If {@code
  * -Dbenchmark.released.jar} names the command-line jar of a release, each row is measured for that build too.
  */
-record RestingCostBenchmark(Workspace workspace, Report report, boolean quick) {
+record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final int MEMBERS = 3;
 
     private static String goal(String suffix, String ofThisBuild) {
         return suffix.isEmpty() ? ofThisBuild : "";
     }
 
-    void history() throws Exception {
-        int changes = quick ? 50 : 200;
-        report.describe("One node logs " + changes + " changes of 0.9 MB, which delete absent paths");
-        Workspace.forEachBuild(suffix -> {
-            // Without dead space, a collection leaves only the live objects.
-            List<String> options = List.of("-Xmx700m", "-XX:+UseSerialGC", "-XX:MarkSweepDeadRatio=0");
-            ChildProcess node = start(options, HistoryMain.class, List.of());
-            double heap = Long.parseLong(node.send("heap " + changes)) / 1e6;
-            report.add(Result.once("log_live_heap_mb" + suffix, "MB", goal(suffix, "<= 32"), heap));
-            node.end();
-        });
-    }
-
-    void groups() throws Exception {
+    void run() throws Exception {
         int groups = quick ? 10 : 50;
         report.describe(groups + " idle groups on " + MEMBERS
                 + " servers, after a small and a large put on each server; figures for one server");
@@ -80,7 +67,7 @@ record RestingCostBenchmark(Workspace workspace, Report report, boolean quick) {
         for (String self : peers) {
             List<String> arguments = new ArrayList<>(List.of(kind, self));
             arguments.addAll(peers);
-            servers.add(start(ChildNode.OPTIONS, GroupsMain.class, arguments));
+            servers.add(start(arguments));
         }
         for (String step : List.of("add", "use")) {
             for (int group = 0; group < groups; group++) {
@@ -92,12 +79,12 @@ record RestingCostBenchmark(Workspace workspace, Report report, boolean quick) {
         return servers;
     }
 
-    /** The first argument of {@code main} is a new directory. */
-    private ChildProcess start(List<String> options, Class<?> main, List<String> more) throws Exception {
+    /** The first argument of {@link GroupsMain} is a new directory. */
+    private ChildProcess start(List<String> more) throws Exception {
         Path home = workspace.inMemory("server");
         List<String> arguments = new ArrayList<>(List.of(home.toString()));
         arguments.addAll(more);
-        return new ChildProcess(workspace, options, main, arguments, home.resolve("log"));
+        return new ChildProcess(workspace, ChildNode.OPTIONS, GroupsMain.class, arguments, home.resolve("log"));
     }
 
     private static double mean(List<ChildProcess> servers, String request) throws Exception {
