@@ -106,8 +106,7 @@ final class S3Benchmark {
     private void run(Store store) throws Exception {
         if (!S3Stores.isInstalled(store)) {
             describeOnce(name(store) + " is not in the PATH, and is left out");
-        } else if (settings.rows().stream()
-                .anyMatch(row -> row != Row.HEAP)) {
+        } else if (settings.rows().stream().anyMatch(row -> row != Row.HEAP)) {
             try (S3Servers servers = new S3Servers(workspace)) {
                 new Rows(store, servers).run();
             }

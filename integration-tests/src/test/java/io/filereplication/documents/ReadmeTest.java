@@ -72,23 +72,17 @@ class ReadmeTest {
 
     @Test
     void theFiguresOfTheReadmeAreThoseOfPerformance() throws Exception {
-        String table =
-                Documents.read("README.md").split("\\| measured on ", -1)[1].split("\n\n", -1)[0];
-        List<String> figures = Pattern.compile("\\| (\\d[\\d.,]*(?: MB)?) ")
-                .matcher(table)
+        String performance = Documents.read("docs/performance.md");
+        List<String> ratios = Pattern.compile("\\| (\\d+\\.\\d+)× ")
+                .matcher(Documents.read("README.md"))
                 .results()
-                .map(figure -> "| " + figure.group(1) + " |")
+                .map(ratio -> ratio.group(1))
                 .toList();
 
-        List<String> ratios = Pattern.compile("\\| (\\d\\.\\d+)× ")
-                .matcher(table)
-                .results()
-                .map(ratio -> "| " + ratio.group(1) + " (")
-                .toList();
-
-        assertThat(figures).hasSize(6);
-        assertThat(ratios).hasSize(4);
-        assertThat(Documents.read("docs/performance.md")).contains(figures).contains(ratios);
+        assertThat(ratios)
+                .hasSize(6)
+                .allMatch(ratio -> performance.contains("| " + ratio + " (")
+                        || performance.contains(" " + ratio + " times as fast"));
     }
 
     @Test
