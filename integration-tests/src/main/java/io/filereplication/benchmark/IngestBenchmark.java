@@ -183,7 +183,7 @@ final class IngestBenchmark {
         report.addMeasured(name + "_stream_vs_file", "", rounds, round -> round.speedRatio(Side.STREAM, Side.FILE));
         for (Side side : settings.sides()) {
             for (Figure figure : figures(row.load())) {
-                String result = name + "_" + S3BenchmarkSettings.name(side) + "_" + figure.name();
+                String result = name + "_" + BenchmarkProperties.name(side) + "_" + figure.name();
                 report.addMeasured(result, figure.unit(), rounds, round -> round.figure(side, figure.value()));
             }
         }

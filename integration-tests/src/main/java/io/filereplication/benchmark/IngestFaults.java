@@ -71,9 +71,9 @@ final class IngestFaults {
             }
             return samples;
         }));
-        String name = settings.resultName(voters, row.name()) + "_" + S3BenchmarkSettings.name(fault) + position;
+        String name = settings.resultName(voters, row.name()) + "_" + BenchmarkProperties.name(fault) + position;
         samples.forEach((side, sample) -> {
-            String prefix = name + "_" + S3BenchmarkSettings.name(side);
+            String prefix = name + "_" + BenchmarkProperties.name(side);
             report.add(Result.once(prefix + "_copies_before", "copies", "", sample.copiesBefore()));
             report.add(
                     Result.once(prefix + "_p50_ms", "ms", "", sample.latency().medianMillis()));

@@ -72,19 +72,19 @@ record IngestSettings(
                 hasLinks,
                 rows("ingest.rows", quick ? "1m_1w,1m_all" : allRows),
                 sides(hasLinks),
-                LinksSettings.numbers("ingest.voters", hasLinks && !quick ? "3,5" : "3", 3, MAX_VOTERS),
-                S3BenchmarkSettings.number("ingest.rounds", quick ? 1 : 3, 100),
+                BenchmarkProperties.numbers("ingest.voters", hasLinks && !quick ? "3,5" : "3", 3, MAX_VOTERS),
+                BenchmarkProperties.number("ingest.rounds", quick ? 1 : 3, 100),
                 seconds("ingest.seconds", quick ? 1 : 3),
                 seconds("ingest.warmup", quick ? 1 : 60),
-                LinksSettings.numbers("ingest.packets", hasLinks ? "32,64,256,1024" : "256,1024,4096", 4, 4_096),
-                S3BenchmarkSettings.selected("ingest.faults", Fault.class),
+                BenchmarkProperties.numbers("ingest.packets", hasLinks ? "32,64,256,1024" : "256,1024,4096", 4, 4_096),
+                BenchmarkProperties.selected("ingest.faults", Fault.class),
                 faultRows,
-                LinksSettings.numbers("ingest.fault.positions", "1,2,3,4,5,6", 1, MAX_VOTERS - 1),
+                BenchmarkProperties.numbers("ingest.fault.positions", "1,2,3,4,5,6", 1, MAX_VOTERS - 1),
                 seconds("ingest.fault.recovery", quick ? 1 : 70));
     }
 
     private static List<Row> rows(String key, String otherwise) {
-        return LinksSettings.words(key, otherwise)
+        return BenchmarkProperties.words(key, otherwise)
                 .filter(name -> !name.equals("none"))
                 .distinct()
                 .map(name -> Row.parse(key, name))
@@ -92,7 +92,7 @@ record IngestSettings(
     }
 
     private static Set<Side> sides(boolean hasLinks) {
-        Set<Side> sides = EnumSet.copyOf(S3BenchmarkSettings.selected("ingest.sides", Side.class));
+        Set<Side> sides = EnumSet.copyOf(BenchmarkProperties.selected("ingest.sides", Side.class));
         boolean hasJar = Workspace.releasedJar().isPresent();
         if (System.getProperty("ingest.sides", "").isEmpty()) {
             sides.removeIf(side -> (side == Side.STREAM && hasLinks) || (side == Side.RELEASED && !hasJar));
@@ -103,7 +103,7 @@ record IngestSettings(
     }
 
     private static Duration seconds(String key, int otherwise) {
-        return Duration.ofSeconds(S3BenchmarkSettings.number(key, otherwise, 600));
+        return Duration.ofSeconds(BenchmarkProperties.number(key, otherwise, 600));
     }
 
     /** The start of the names of a row's results, such as {@code ingest_1m_4w} or {@code ingest_5v_1m_4w}. */

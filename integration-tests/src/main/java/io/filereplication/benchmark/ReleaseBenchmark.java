@@ -69,7 +69,7 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
                     "Nothing is measured: name the command-line jar of a release with -Dbenchmark.released.jar");
             return;
         }
-        for (Row row : S3BenchmarkSettings.selected("release.rows", Row.class)) {
+        for (Row row : BenchmarkProperties.selected("release.rows", Row.class)) {
             Cluster ours = start(row, S3Stores.newestJar());
             try (AutoCloseable unusedOurs = ours.nodes()) {
                 Cluster released = start(row, jar.get());
@@ -90,7 +90,7 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
         TimeUnit.SECONDS.sleep(quick ? 0 : LATE_WORK.toSeconds());
         Times all = Times.of(ours, released).since(started);
 
-        String name = S3BenchmarkSettings.name(row);
+        String name = BenchmarkProperties.name(row);
         report.add(Result.once(name + "_cpu_s", "s", "", all.ours()));
         report.add(Result.once(name + "_cpu_s_released", "s", "", all.released()));
         report.add(Result.once(name + "_cpu_over_released", "ratio", "<= 1.05", all.ratio()));
@@ -127,7 +127,7 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
                     servers::cpuSeconds,
                     () -> workload.putSmall(S3Workload.CONNECTIONS, number -> number < puts));
         }
-        Path directory = workspace.inMemory(S3BenchmarkSettings.name(row));
+        Path directory = workspace.inMemory(BenchmarkProperties.name(row));
         NodeGroup nodes = Workspace.withJar(jar, () -> NodeGroup.start(workspace, directory, NODES));
         Path source = directory.resolve("source");
         FileTree.write(source, FILE_BYTES);

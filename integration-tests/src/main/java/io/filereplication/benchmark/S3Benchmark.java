@@ -1,6 +1,6 @@
 package io.filereplication.benchmark;
 
-import static io.filereplication.benchmark.S3BenchmarkSettings.name;
+import static io.filereplication.benchmark.BenchmarkProperties.name;
 import static io.filereplication.benchmark.S3Servers.BUCKET;
 import static io.filereplication.benchmark.S3Workload.CONNECTIONS;
 import static io.filereplication.benchmark.S3Workload.during;

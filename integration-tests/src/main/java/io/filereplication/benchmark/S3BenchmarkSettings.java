@@ -1,11 +1,10 @@
 package io.filereplication.benchmark;
 
+import static io.filereplication.benchmark.BenchmarkProperties.number;
+import static io.filereplication.benchmark.BenchmarkProperties.selected;
+
 import java.time.Duration;
-import java.util.EnumSet;
-import java.util.List;
-import java.util.Locale;
 import java.util.Set;
-import java.util.stream.Stream;
 
 /**
  * The selection and sizes of {@link S3Benchmark}, from the system properties that docs/internals/benchmarks.md lists.
@@ -53,34 +52,5 @@ record S3BenchmarkSettings(
                 number("s3.keys", quick ? 100 : 3_000, 1_000_000),
                 (long) number("s3.mib", quick ? 12 : 1_024, 5_120) << 20,
                 number("s3.heap.mb", quick ? 50 : 10_000, 50_000) * 1_000_000L);
-    }
-
-    static String name(Enum<?> value) {
-        return value.name().toLowerCase(Locale.ROOT);
-    }
-
-    /** The constants that the property {@code key} lists, or all if it is empty. */
-    static <E extends Enum<E>> Set<E> selected(String key, Class<E> type) {
-        String value = System.getProperty(key, "");
-        if (value.isEmpty() || value.equals("all")) {
-            return EnumSet.allOf(type);
-        }
-        List<String> names = Stream.of(type.getEnumConstants())
-                .map(S3BenchmarkSettings::name)
-                .toList();
-        Set<E> selected = EnumSet.noneOf(type);
-        for (String word : value.split(",", -1)) {
-            if (!names.contains(word)) {
-                throw new IllegalArgumentException(
-                        key + " has '" + word + "'. Use all, or some of " + String.join(",", names));
-            }
-            selected.add(type.getEnumConstants()[names.indexOf(word)]);
-        }
-        return selected;
-    }
-
-    static int number(String key, int otherwise, int max) {
-        String value = System.getProperty(key, "");
-        return value.isEmpty() ? otherwise : LinksSettings.number(key, value, 1, max);
     }
 }

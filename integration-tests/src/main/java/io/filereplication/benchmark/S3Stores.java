@@ -41,7 +41,7 @@ final class S3Stores {
     }
 
     static boolean isInstalled(Store store) {
-        String program = store == Store.SEAWEEDFS ? "weed" : S3BenchmarkSettings.name(store);
+        String program = store == Store.SEAWEEDFS ? "weed" : BenchmarkProperties.name(store);
         return store == Store.FR
                 || Stream.of(System.getenv().getOrDefault("PATH", "").split(File.pathSeparator, -1))
                         .anyMatch(directory -> Files.isExecutable(Path.of(directory, program)));
