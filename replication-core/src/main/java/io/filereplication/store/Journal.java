@@ -176,7 +176,7 @@ final class Journal implements AutoCloseable {
     /**
      * Reads the newest complete journal, or creates one. Its content is durable on return.
      *
-     * @throws StorageException also if the journal belongs to another group or a newer build
+     * @throws StorageException if the disk fails, or if the journal belongs to another group or a newer build
      */
     static Journal open(Disk disk, GroupId group, NodeLog log) throws StorageException {
         Journal journal = new Journal(disk, group, log);

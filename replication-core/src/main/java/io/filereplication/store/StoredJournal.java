@@ -30,7 +30,7 @@ public record StoredJournal(
     /**
      * Reads the journal without changing the disk.
      *
-     * @throws StorageException also if the journal belongs to another group or a newer build
+     * @throws StorageException if the disk fails, or if the journal belongs to another group or a newer build
      */
     public static StoredJournal read(Disk disk, GroupId group, NodeLog log) throws StorageException {
         Journal journal = Journal.inspect(disk, group, log);
