@@ -51,7 +51,7 @@ public interface PeerTransport extends AutoCloseable {
          */
         void reject();
 
-        /** Reports that the server has rejected the session, so the connection may lead to another node than the peer. Aborts no response. */
+        /** Reports that the server has rejected the session, so the connection may lead to a node other than the peer. Aborts no response. */
         default void doubtConnection() {}
     }
 

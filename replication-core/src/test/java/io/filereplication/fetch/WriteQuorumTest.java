@@ -526,7 +526,7 @@ class WriteQuorumTest {
         assertThat(bulk).allSatisfy(put -> assertThat(put).isCompleted());
     }
 
-    /** Two requests in flight can overtake each other, and the member would then want other files than its relay has. */
+    /** Two requests in flight can overtake each other, and the member would then need files that its relay lacks. */
     @Test
     void aVoterWithABacklogGetsOneBulkRequestAtATime() {
         voters.remove(C);
