@@ -55,7 +55,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         NEVER_ADDED("the-settings-list-nodes-that-are-not-members"),
         REMOVED("remove-a-node-permanently"),
         COPIES_MISSING("remove-a-node-permanently"),
-        MEMBERS_DIFFER("the-files-have-other-members-than-the-application"),
+        MEMBERS_DIFFER("the-file-group-has-different-members"),
         LISTENER_ALONE("listeners"),
         ROLE_DIFFERS("listeners"),
         DUPLICATE_ID("two-processes-use-one-node-id"),

@@ -38,7 +38,7 @@ final class RunbookProcedures {
         this.random = random;
     }
 
-    /** "The files have other members than the application". The status is that of a server that stays. */
+    /** "The file group has different members". The status is that of a server that stays. */
     static boolean allowsStop(Status status, Server removed) {
         return status.isHealthy() && !status.members().contains(removed.id());
     }
