@@ -22,6 +22,8 @@ import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.store.PullStore;
+import io.filereplication.store.PutStore;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import io.filereplication.view.IncrementalViews;
@@ -59,6 +61,7 @@ public final class LocalFileReplication extends Writes {
     private static final Duration VIEW_POLL = Duration.ofMillis(50);
     private static final Duration DRAIN_POLL = Duration.ofMillis(20);
 
+    private final LocalFiles store;
     private final TrashRequests trash;
     private final NodeLog log;
     private final ViewFollowers followers;
@@ -67,18 +70,23 @@ public final class LocalFileReplication extends Writes {
 
     /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the steps that small changes share; the caller closes it. */
     public LocalFileReplication(
-            LocalNode node, Supplier<CompletableFuture<Void>> barrier, TrashRequests trash, Scheduler batches) {
+            LocalNode node,
+            LocalFiles store,
+            Supplier<CompletableFuture<Void>> barrier,
+            TrashRequests trash,
+            Scheduler batches) {
         super(node, barrier, batches);
+        this.store = store;
         this.trash = trash;
         this.log = NodeLog.of(node.self(), node.manifest().group(), node.scheduler());
         this.followers = new ViewFollowers(
-                new ViewFollowers.Node(node.manifest(), node.files(), node.puller(), node.writer()::refusal),
+                new ViewFollowers.Node(node.manifest(), store, node.puller(), node.writer()::refusal),
                 node.callbacks(),
                 node.scheduler(),
                 this::currentIndex,
                 log);
         node.manifest().addListener(followers);
-        node.files().watchPublished(followers::published);
+        store.watchPublished(followers::published);
     }
 
     @Override
@@ -129,7 +137,7 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public OpenFile open(FileEntry entry) throws IOException, StorageException {
-        Opening opening = node.files().open(entry.path(), entry.sha256(), entry.sizeBytes());
+        Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
         if (opening instanceof Opening.Opened opened) {
             return opened.file();
         }
@@ -144,7 +152,7 @@ public final class LocalFileReplication extends Writes {
         Objects.requireNonNull(timeout, "timeout");
         CompletableFuture<FileEntry> done = new CompletableFuture<>();
         FileEntry registered = node.manifest().get(path);
-        boolean isHere = registered != null && node.files().isPublished(registered);
+        boolean isHere = registered != null && store.isPublished(registered);
         trackWait(done, why -> {
             if (why.reason() == ChangeRefusedException.Reason.CLOSED) {
                 done.completeExceptionally(new CancellationException(why.getMessage()));
@@ -184,7 +192,7 @@ public final class LocalFileReplication extends Writes {
     /** Opens the file as a reader does, because the journal also lists a file that another program has touched, or whose digests are lost. */
     private void completeIfReadable(FileEntry entry, CompletableFuture<FileEntry> done) {
         try {
-            Opening opening = node.files().open(entry.path(), entry.sha256(), entry.sizeBytes());
+            Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
             if (opening instanceof Opening.Opened opened) {
                 opened.file().close();
                 done.complete(entry);
@@ -205,8 +213,7 @@ public final class LocalFileReplication extends Writes {
     @Override
     public CompletableFuture<FileEntry> awaitCopies(FileEntry entry, int copies, Duration timeout) {
         Objects.requireNonNull(timeout, "timeout");
-        boolean isHere = node.puller().wants(entry)
-                && (node.files().isPublished(entry) || node.files().isPublishable(entry));
+        boolean isHere = node.puller().wants(entry) && (store.isPublished(entry) || store.isPublishable(entry));
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), entry.attributes());
         CompletableFuture<Long> held =
                 node.writeQuorum().holdUntilCancelled(file.trusting(), copies, isHere, () -> !isGone(entry));
@@ -249,7 +256,7 @@ public final class LocalFileReplication extends Writes {
 
     /** Begins a view, for a caller that reports progress or copies the files. Never blocks. */
     public PendingView beginView(String prefix) {
-        return new PendingView(node.manifest(), node.files(), node.puller(), prefix);
+        return new PendingView(node.manifest(), store, node.puller(), prefix);
     }
 
     private View await(PendingView pending, @Nullable Path directory, Duration timeout)
@@ -309,19 +316,19 @@ public final class LocalFileReplication extends Writes {
     public long lastSwitch() {
         // A view may have a file that is deleted before this node publishes it, and then no switch follows.
         ManifestStatistics manifest = node.manifest().statistics();
-        return node.files().lastSwitch() + manifest.changesDone() + manifest.replacements();
+        return store.lastSwitch() + manifest.changesDone() + manifest.replacements();
     }
 
     @Override
     public Verified verify(FileEntry entry, long bytesPerSecond) throws InterruptedException {
-        boolean wasHere = node.files().isPublished(entry);
-        PublishedFile published = node.files().published(entry.path());
+        boolean wasHere = store.isPublished(entry);
+        PublishedFile published = store.published(entry.path());
         boolean isOther = published != null && !published.entry().hasContentOf(entry);
         boolean isThere = true;
         boolean whole;
         try {
-            whole = node.files().verify(entry, bytesPerSecond) == LocalFiles.Presence.HERE;
-            isThere = whole || node.files().exists(entry.path());
+            whole = store.verify(entry, bytesPerSecond) == PullStore.Presence.HERE;
+            isThere = whole || store.exists(entry.path());
         } catch (StorageException e) {
             if (e.kind() == StorageException.Kind.INTERRUPTED) {
                 throw new InterruptedException("Verifying " + entry.version() + " was interrupted");
@@ -358,7 +365,7 @@ public final class LocalFileReplication extends Writes {
 
     /** See {@code ReplicatedGroup.surplus}. */
     public Surplus surplus() throws StorageException {
-        return node.files().surplus();
+        return store.surplus();
     }
 
     /** See {@code ReplicatedGroup.acceptManifestAsync}. */
@@ -371,7 +378,7 @@ public final class LocalFileReplication extends Writes {
                         (current, failure) -> {
                             try {
                                 if (failure == null) {
-                                    node.files().trust();
+                                    store.trust();
                                     node.puller().runCatchUp();
                                     done.complete(null);
                                 } else {
@@ -398,9 +405,8 @@ public final class LocalFileReplication extends Writes {
 
     /** Like {@link #deleted}, but needs little heap. */
     public Stream<DeletedFile> streamDeleted(String prefix) {
-        Set<DeletedFile> displaced = Set.copyOf(node.files().displaced());
-        return node.files()
-                .deleted(prefix)
+        Set<DeletedFile> displaced = Set.copyOf(store.displaced());
+        return store.deleted(prefix)
                 .filter(file -> node.manifest().get(file.entry().path()) == null || displaced.contains(file));
     }
 
@@ -411,12 +417,12 @@ public final class LocalFileReplication extends Writes {
 
     /** Like {@link #versions}, but needs little heap. */
     public Stream<DeletedFile> streamVersions(String prefix) {
-        return node.files().deleted(prefix).filter(file -> !isPresent(file.entry()));
+        return store.deleted(prefix).filter(file -> !isPresent(file.entry()));
     }
 
     /** Returns true if {@link #versions} has the file of this entry. Reads no list. */
     public boolean isVersion(FileEntry entry) throws StorageException {
-        return !isPresent(entry) && node.files().isInTrash(entry);
+        return !isPresent(entry) && store.isInTrash(entry);
     }
 
     private boolean isPresent(FileEntry entry) {
@@ -454,7 +460,7 @@ public final class LocalFileReplication extends Writes {
 
     /** The limit of this node's trash; 0 if it is off. */
     public long trashMaxBytes() {
-        return node.files().trash().maxBytes();
+        return store.trash().maxBytes();
     }
 
     /** Begins to empty the trash, for a caller that reports progress. An empty path means all files. */
@@ -467,7 +473,7 @@ public final class LocalFileReplication extends Writes {
 
     @Override
     public void unregistered(String prefix, Consumer<FilePath> each) throws StorageException {
-        node.files().unpublished(prefix, (path, sizeBytes) -> {
+        store.unpublished(prefix, (path, sizeBytes) -> {
             if (node.manifest().get(path) == null) {
                 each.accept(path);
             }
@@ -476,7 +482,7 @@ public final class LocalFileReplication extends Writes {
 
     /** Names everything below the storage root that cannot be registered, such as links, each with the reason. Scans the disk. */
     public void unregistrable(String prefix, Consumer<Unregistrable> each) throws StorageException {
-        node.files().unpublished(prefix, new LocalFiles.Found() {
+        store.unpublished(prefix, new PutStore.Found() {
             @Override
             public void file(FilePath path, long sizeBytes) {}
 
@@ -489,7 +495,7 @@ public final class LocalFileReplication extends Writes {
 
     private void doubt(FileEntry entry) {
         try {
-            node.files().doubt(entry.path(), entry.sha256());
+            store.doubt(entry.path(), entry.sha256());
         } catch (StorageException e) {
             log.failure(
                     LOG,

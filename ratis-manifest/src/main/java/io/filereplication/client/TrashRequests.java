@@ -13,6 +13,7 @@ import io.filereplication.status.proto.StatusProtocol.EmptiedProto;
 import io.filereplication.status.proto.StatusProtocol.EmptyTrashProto;
 import io.filereplication.status.proto.StatusProtocol.NodeStatusProto;
 import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
+import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Emptied;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
@@ -68,6 +69,7 @@ public final class TrashRequests {
     private static final Logger LOG = LoggerFactory.getLogger(TrashRequests.class);
 
     private final LocalNode node;
+    private final LocalFiles store;
     private final Credentials credentials;
     private final MemberTransport transport;
     private final Scheduler worker;
@@ -78,8 +80,14 @@ public final class TrashRequests {
 
     /** A job may occupy {@code worker} for minutes. */
     public TrashRequests(
-            LocalNode node, Credentials credentials, MemberTransport transport, Scheduler worker, Random random) {
+            LocalNode node,
+            LocalFiles store,
+            Credentials credentials,
+            MemberTransport transport,
+            Scheduler worker,
+            Random random) {
         this.node = node;
+        this.store = store;
         this.credentials = credentials;
         this.transport = transport;
         this.worker = worker;
@@ -335,7 +343,7 @@ public final class TrashRequests {
             if (!history().equals(request.getHistory())) {
                 return incomplete("its log is empty, or belongs to another history");
             }
-            if (node.files().distrust() != null) {
+            if (store.distrust() != null) {
                 // Its trash may have the only copies of the former history's files.
                 return incomplete("it has files of another history, which stay until its manifest is accepted");
             }
@@ -348,7 +356,7 @@ public final class TrashRequests {
             if (!isAwaited()) {
                 return incomplete("the requests have reached it too late");
             }
-            Emptied emptied = node.files().emptyTrash(path, TIMEOUT);
+            Emptied emptied = store.emptyTrash(path, TIMEOUT);
             log.info(
                     LOG,
                     "emptied {} on request: {} files, {} bytes",

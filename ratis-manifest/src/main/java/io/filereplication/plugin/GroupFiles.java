@@ -138,7 +138,7 @@ final class GroupFiles {
         LocalNode local = newLocalNode(usesRelays);
         trash = newTrashRequests(local);
         replication = context.own(new LocalFileReplication(
-                local, raft.barrier::await, trash, context.newScheduler("batches", LocalNode.BATCH_WORKERS)));
+                local, store, raft.barrier::await, trash, context.newScheduler("batches", LocalNode.BATCH_WORKERS)));
     }
 
     private AuthenticatedFetcher newFetcher() {
@@ -218,7 +218,8 @@ final class GroupFiles {
 
     private TrashRequests newTrashRequests(LocalNode local) {
         Scheduler scheduler = context.newScheduler("trash", 1);
-        return new TrashRequests(local, credentials, histories.transport(members::all), scheduler, context.random());
+        return new TrashRequests(
+                local, store, credentials, histories.transport(members::all), scheduler, context.random());
     }
 
     /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */

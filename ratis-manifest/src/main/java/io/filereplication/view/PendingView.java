@@ -9,7 +9,7 @@ import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.PinnedFiles;
 import io.filereplication.pull.PullFailure;
 import io.filereplication.pull.Puller;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.ViewStore;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.security.MessageDigest;
@@ -36,7 +36,7 @@ public final class PendingView implements AutoCloseable {
     static final int SLICE_FILES = 500;
 
     private final Manifest manifest;
-    private final LocalFiles files;
+    private final ViewStore files;
     private final Puller puller;
     private final String prefix;
 
@@ -47,7 +47,7 @@ public final class PendingView implements AutoCloseable {
 
     private record Chosen(View view, PinnedFiles pinned) {}
 
-    public PendingView(Manifest manifest, LocalFiles files, Puller puller, String prefix) {
+    public PendingView(Manifest manifest, ViewStore files, Puller puller, String prefix) {
         this.manifest = manifest;
         this.files = files;
         this.puller = puller;
@@ -95,7 +95,7 @@ public final class PendingView implements AutoCloseable {
         return now.view();
     }
 
-    /** Like {@link LocalFiles#link}, but deletes the view and returns false if a file is lacking. Switches run between the slices, so the files must be pinned. */
+    /** Like {@link ViewStore#link}, but deletes the view and returns false if a file is lacking. Switches run between the slices, so the files must be pinned. */
     boolean link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
         for (int from = 0; from == 0 || from < entries.size(); from += SLICE_FILES) {
             List<FileEntry> slice = slice(entries, from);

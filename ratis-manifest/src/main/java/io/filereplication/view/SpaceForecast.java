@@ -3,8 +3,8 @@ package io.filereplication.view;
 import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Names;
-import io.filereplication.store.LocalFiles;
-import io.filereplication.store.LocalFiles.Reclaimable;
+import io.filereplication.store.ViewStore;
+import io.filereplication.store.ViewStore.Reclaimable;
 import io.filereplication.trash.TrashLimits;
 import io.filereplication.view.ViewFollowers.Made;
 import io.filereplication.view.ViewLeases.Stall;
@@ -33,7 +33,7 @@ import java.util.stream.Collectors;
  * <p>Describes one moment, and is used by one thread. The methods read the disk.
  */
 final class SpaceForecast {
-    private final LocalFiles files;
+    private final ViewStore files;
     private final List<FileEntry> wanted;
     private final Reclaimable reclaimable;
     private final Set<Long> openInodes = OpenInodes.find();
@@ -45,7 +45,7 @@ final class SpaceForecast {
     private record Inode(long number, long links, long bytes) {}
 
     /** {@code wanted} has all registered files that this node should have. */
-    SpaceForecast(LocalFiles files, List<FileEntry> wanted) throws StorageException {
+    SpaceForecast(ViewStore files, List<FileEntry> wanted) throws StorageException {
         this.files = files;
         this.wanted = wanted;
         for (FileEntry file : wanted) {

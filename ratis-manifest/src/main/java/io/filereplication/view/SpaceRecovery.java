@@ -5,7 +5,7 @@ import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.Puller;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.ViewStore;
 import io.filereplication.time.Scheduler;
 import io.filereplication.view.ViewLeases.Stall;
 import io.filereplication.view.ViewLeases.Use;
@@ -38,7 +38,7 @@ final class SpaceRecovery {
     private static final int MAX_FUTILE_RETRIES = 10;
 
     private final Manifest manifest;
-    private final LocalFiles files;
+    private final ViewStore files;
     private final Puller puller;
     private final Supplier<List<Stall>> stalled;
     private final Supplier<CompletableFuture<Long>> barrier;

@@ -13,7 +13,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.Puller;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.ViewStore;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
@@ -67,7 +67,7 @@ public final class ViewFollowers implements ManifestListener {
 
     /** The parts of a node whose disk can fill up. {@code refusal} is present while the node rejects calls. */
     public record Node(
-            Manifest manifest, LocalFiles files, Puller puller, Supplier<Optional<ChangeRefusedException>> refusal) {}
+            Manifest manifest, ViewStore files, Puller puller, Supplier<Optional<ChangeRefusedException>> refusal) {}
 
     /** Creates one directory, and rejects a place where no view can be. */
     @FunctionalInterface

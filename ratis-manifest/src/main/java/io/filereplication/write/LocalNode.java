@@ -6,7 +6,7 @@ import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.pull.Puller;
 import io.filereplication.status.NodeHealth;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PutStore;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import java.time.InstantSource;
@@ -32,7 +32,7 @@ import java.util.function.Function;
 public record LocalNode(
         NodeId self,
         Manifest manifest,
-        LocalFiles files,
+        PutStore files,
         Puller puller,
         Writer writer,
         WriteQuorum writeQuorum,

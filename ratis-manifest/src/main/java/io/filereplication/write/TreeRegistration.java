@@ -9,8 +9,8 @@ import io.filereplication.ManifestView;
 import io.filereplication.OutcomeUnknownException;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
-import io.filereplication.store.LocalFiles;
 import io.filereplication.store.LocalFiles.Unregistrable;
+import io.filereplication.store.PutStore;
 import io.filereplication.time.Scheduler;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -28,7 +28,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Each file is a change of its own. In one large change, a bad file would fail the others, all nodes would wait for the last file, and
  * programs would get all files in one event.
  */
-final class TreeRegistration implements LocalFiles.Found {
+final class TreeRegistration implements PutStore.Found {
     /** Maximum number of files in a batch. */
     static final int BATCH_FILES = 1_000;
     /** A batch ends with the file that reaches this size. After an interruption, an unfinished batch is hashed again. */

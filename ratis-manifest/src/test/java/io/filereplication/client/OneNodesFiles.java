@@ -160,7 +160,7 @@ public final class OneNodesFiles {
                 new Callbacks(Runnable::run),
                 CLOCK);
         barrier = writer::awaitCurrent;
-        files = new LocalFileReplication(node, () -> barrier.get(), trash(new byte[32], Map.of()), time);
+        files = new LocalFileReplication(node, local, () -> barrier.get(), trash(new byte[32], Map.of()), time);
         writer.start();
         time.runReady();
     }
@@ -179,7 +179,7 @@ public final class OneNodesFiles {
                 return members.get(member).apply(request);
             }
         };
-        return new TrashRequests(node, credentials(secret), transport, time, tokens);
+        return new TrashRequests(node, local, credentials(secret), transport, time, tokens);
     }
 
     public static Credentials credentials(byte[] secret) {

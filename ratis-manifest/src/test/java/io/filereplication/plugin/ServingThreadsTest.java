@@ -18,7 +18,7 @@ import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServedFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.FileServer;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.stream.DataConnections;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.stream.DataStreamTransport;
@@ -217,7 +217,7 @@ class ServingThreadsTest {
         return new FileServer(
                 ServingNode.credentials(SERVER),
                 seen(ManifestView.class, manifest),
-                seen(LocalFiles.class, files.files()),
+                seen(FileSource.class, files),
                 () -> Set.of(CLIENT, OTHER_CLIENT, SERVER),
                 e -> true,
                 (requester, toHold) -> List.of(),

@@ -341,9 +341,10 @@ final class Life {
                 new Callbacks(callback -> kernel.spawn(process, "callback", callback)),
                 wallClock());
         barrier = new ReadBarrier(raft::report, raft, manifest::appliedIndex, writer::awaitCurrent, pool(1));
-        trash = new TrashRequests(local, credentials(), raft, pool(1), new Random(random.nextLong()));
+        trash = new TrashRequests(local, files(), credentials(), raft, pool(1), new Random(random.nextLong()));
         calls = new Calls(
-                this, new LocalFileReplication(local, this::awaitBarrier, trash, pool(LocalNode.BATCH_WORKERS)));
+                this,
+                new LocalFileReplication(local, files(), this::awaitBarrier, trash, pool(LocalNode.BATCH_WORKERS)));
         var unused = writer.opened().thenComposeAsync(opened -> writer.awaitCurrent(), client::executeSoon);
         checkWrites(quorum);
     }

@@ -5,7 +5,7 @@ import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.Internal;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.PullStore.Switched;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Map;

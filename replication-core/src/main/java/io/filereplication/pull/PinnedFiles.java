@@ -3,7 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.Internal;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PullStore;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -32,7 +32,7 @@ public final class PinnedFiles implements AutoCloseable {
     private final List<FileEntry> entries;
     private final PullParts parts;
     private final Pulls pulls;
-    private final LocalFiles files;
+    private final PullStore files;
     private List<FileEntry> missing;
 
     PinnedFiles(List<FileEntry> entries, PullParts parts, Pulls pulls) {

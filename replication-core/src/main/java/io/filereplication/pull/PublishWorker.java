@@ -3,10 +3,10 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
-import io.filereplication.store.LocalFiles;
-import io.filereplication.store.LocalFiles.Changed;
-import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.store.PullStore;
+import io.filereplication.store.PullStore.Changed;
+import io.filereplication.store.PullStore.Outcome;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
  */
 final class PublishWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PublishWorker.class);
-    private static final Outcome NOT_BEGUN = new Outcome(LocalFiles.Result.NOT_BEGUN, null);
+    private static final Outcome NOT_BEGUN = new Outcome(PullStore.Result.NOT_BEGUN, null);
 
     /**
      * The effect of one switch.
@@ -32,7 +32,7 @@ final class PublishWorker {
     record Result(Map<FileEntry, Outcome> outcomes, List<FilePath> removed, boolean isComplete, long begunNanos) {}
 
     private final PullParts parts;
-    private final LocalFiles files;
+    private final PullStore files;
 
     PublishWorker(PullParts parts) {
         this.parts = parts;

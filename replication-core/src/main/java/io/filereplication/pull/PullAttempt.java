@@ -16,7 +16,7 @@ import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.Stripes;
 import io.filereplication.pull.Job.Verdict;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PullStore;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
@@ -108,10 +108,10 @@ final class PullAttempt {
     /** Ends the attempt if the file is already at its path, or if a file there must be hashed first. */
     void lookUp() {
         try {
-            LocalFiles.Presence presence = parts.files().lookUp(entry);
-            if (presence == LocalFiles.Presence.HERE) {
+            PullStore.Presence presence = parts.files().lookUp(entry);
+            if (presence == PullStore.Presence.HERE) {
                 end(Verdict.HERE, "it is here");
-            } else if (presence == LocalFiles.Presence.UNKNOWN
+            } else if (presence == PullStore.Presence.UNKNOWN
                     && !item.findings().skipsPath()) {
                 end(Verdict.UNKNOWN_CONTENT, "the content of the file at its path is unknown");
             }
@@ -432,8 +432,8 @@ final class PullAttempt {
         return item.isCancelled().get() || parts.owner().isClosed();
     }
 
-    LocalFiles.Whole whole() {
-        return new LocalFiles.Whole(file().partial(), Objects.requireNonNull(digests, "not verified"));
+    PullStore.Whole whole() {
+        return new PullStore.Whole(file().partial(), Objects.requireNonNull(digests, "not verified"));
     }
 
     void onKept(@Nullable StorageException failure) {

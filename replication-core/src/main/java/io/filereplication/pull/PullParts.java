@@ -4,7 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.PullStore;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
@@ -14,7 +14,7 @@ import java.time.InstantSource;
 record PullParts(
         PullerConfig config,
         ManifestView manifest,
-        LocalFiles files,
+        PullStore files,
         PullerPeers peers,
         Scheduler scheduler,
         InstantSource wallClock,

@@ -8,10 +8,10 @@ import io.filereplication.fetch.Routes;
 import io.filereplication.pull.Job.Item;
 import io.filereplication.pull.Job.Result;
 import io.filereplication.pull.Job.Verdict;
-import io.filereplication.store.LocalFiles;
-import io.filereplication.store.LocalFiles.Evidence;
-import io.filereplication.store.LocalFiles.HashedCopy;
 import io.filereplication.store.PromiseResult;
+import io.filereplication.store.PullStore;
+import io.filereplication.store.PullStore.Evidence;
+import io.filereplication.store.PullStore.HashedCopy;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -43,7 +43,7 @@ final class PullWorker {
     private final PullParts parts;
     private final PeerResolver resolver;
     private final Prefetches prefetches;
-    private final LocalFiles files;
+    private final PullStore files;
     private final @Nullable Routes routes;
     private final Supplier<Set<NodeId>> members;
     private final Consumer<List<Result>> report;
@@ -315,9 +315,9 @@ final class PullWorker {
         FileEntry entry = item.entry();
         try {
             long startNanos = parts.nanoTime();
-            LocalFiles.Presence presence = files.verify(entry, NO_RATE_LIMIT);
+            PullStore.Presence presence = files.verify(entry, NO_RATE_LIMIT);
             parts.counters().time(startNanos, (timings, elapsed) -> timings.verified(entry.sizeBytes(), elapsed));
-            if (presence == LocalFiles.Presence.HERE) {
+            if (presence == PullStore.Presence.HERE) {
                 return new Result(item, Verdict.HERE, "the file here is this version");
             }
             doubt(entry);

@@ -18,8 +18,8 @@ import io.filereplication.disk.LocalDisk;
 import io.filereplication.fetch.Fetcher;
 import io.filereplication.log.Closer;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.store.PullStore;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.time.Scheduler;
@@ -64,7 +64,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     private final ManifestView manifest;
-    private final LocalFiles files;
+    private final PullStore files;
     private final NodeLog log;
     private final PendingChanges changes;
     private final Announcements announcements;
@@ -88,7 +88,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     /** Creates a puller that does nothing before {@link #start()}. The puller does not close the objects that it is given. */
     @Internal
-    public Puller(PullerConfig config, ManifestView manifest, LocalFiles files, PullerPeers peers, PullerHost host) {
+    public Puller(PullerConfig config, ManifestView manifest, PullStore files, PullerPeers peers, PullerHost host) {
         this.manifest = manifest;
         this.files = files;
         Scheduler scheduler = host.scheduler();
@@ -644,7 +644,7 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         return all.entrySet().stream()
                 .findFirst()
                 .map(first -> "Deleted files that cannot be removed from this disk: "
-                        + (all.size() >= LocalFiles.MAX_UNDELETED ? "at least " : "") + all.size() + ", such as "
+                        + (all.size() >= PullStore.MAX_UNDELETED ? "at least " : "") + all.size() + ", such as "
                         + first.getKey() + ". " + first.getValue() + ". Then start a scan (runCatchUp)");
     }
 

@@ -11,8 +11,8 @@ import io.filereplication.pull.Pull.Missing;
 import io.filereplication.pull.Pull.Queued;
 import io.filereplication.pull.Pull.Running;
 import io.filereplication.pull.Pull.Stage;
-import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.store.PullStore;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
@@ -81,7 +81,7 @@ final class Pulls {
 
     private final PullParts parts;
     private final PullerConfig config;
-    private final LocalFiles files;
+    private final PullStore files;
     private final Owner owner;
     private final Counters counters;
     private final PendingChanges changes;
@@ -591,7 +591,7 @@ final class Pulls {
         result.outcomes().forEach((entry, outcome) -> {
             Pull pull = find(entry);
             if (outcome.isAtPath()) {
-                endPublished(entry, outcome.result() == LocalFiles.Result.PUBLISHED, result);
+                endPublished(entry, outcome.result() == PullStore.Result.PUBLISHED, result);
             } else if (pull != null && pull.state == Stage.PUBLISHING) {
                 onNotPublished(pull, outcome);
             }
@@ -599,12 +599,12 @@ final class Pulls {
         });
     }
 
-    private void onNotPublished(Pull pull, LocalFiles.Outcome outcome) {
+    private void onNotPublished(Pull pull, PullStore.Outcome outcome) {
         StorageException failure = outcome.failure();
-        if (outcome.result() == LocalFiles.Result.SUPERSEDED) {
+        if (outcome.result() == PullStore.Result.SUPERSEDED) {
             supersede(pull, "replaced or deleted before it was published");
             recheck(pull.path(), null);
-        } else if (outcome.result() == LocalFiles.Result.POSTPONED) {
+        } else if (outcome.result() == PullStore.Result.POSTPONED) {
             retrySoon(pull, "the manifest is being loaded or changed, or a program may register the path's new file");
         } else if (failure == null) {
             retry(pull, "publishing was interrupted");

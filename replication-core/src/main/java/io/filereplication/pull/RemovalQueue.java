@@ -2,7 +2,7 @@ package io.filereplication.pull;
 
 import io.filereplication.FilePath;
 import io.filereplication.StorageException;
-import io.filereplication.store.LocalFiles.Removal;
+import io.filereplication.store.PullStore.Removal;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;

@@ -5,8 +5,8 @@ import io.filereplication.FilePath;
 import io.filereplication.ManifestView;
 import io.filereplication.StorageException;
 import io.filereplication.pull.PendingChanges.State;
-import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.store.PullStore;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -70,7 +70,7 @@ final class ScanPass {
     record Entries(int scanned, List<FileEntry> missing, List<FileEntry> here, boolean isLast) implements Found {}
 
     private final ManifestView manifest;
-    private final LocalFiles files;
+    private final PullStore files;
     private final Selection selection;
     private final PendingChanges changes;
     private final boolean checksDisk;
@@ -252,7 +252,7 @@ final class ScanPass {
         /** A file that cannot be checked counts as missing, and its pull checks again. */
         private boolean isHere(FileEntry entry) {
             try {
-                return files.published(entry.path()) != null && files.lookUp(entry) == LocalFiles.Presence.HERE;
+                return files.published(entry.path()) != null && files.lookUp(entry) == PullStore.Presence.HERE;
             } catch (StorageException e) {
                 LOG.debug("{}: cannot check if the file is here", entry.version(), e);
                 return false;

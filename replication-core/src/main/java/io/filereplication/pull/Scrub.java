@@ -5,8 +5,8 @@ import io.filereplication.FilePath;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.StorageException;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PublishedFile;
+import io.filereplication.store.PullStore;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
@@ -30,7 +30,7 @@ final class Scrub {
     private static final Duration SAVE_EVERY = Duration.ofMinutes(1);
 
     private final PullerConfig config;
-    private final LocalFiles files;
+    private final PullStore files;
     private final InstantSource wallClock;
     private final NodeLog log;
     private final Counters counters;
@@ -175,7 +175,7 @@ final class Scrub {
     /** Returns true if the file is as it was published. An unreadable file counts as damaged, unless this thread was interrupted. */
     private boolean isIntact(FileEntry entry) throws StorageException, InterruptedException {
         try {
-            return files.verify(entry, config.scrubBytesPerSecond()) == LocalFiles.Presence.HERE;
+            return files.verify(entry, config.scrubBytesPerSecond()) == PullStore.Presence.HERE;
         } catch (StorageException e) {
             if (Thread.currentThread().isInterrupted()) {
                 throw e;

@@ -11,7 +11,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.LocalFiles.Emptied;
-import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.PullStore.Switched;
 import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler.Cancellable;
 import io.filereplication.trash.Trash;

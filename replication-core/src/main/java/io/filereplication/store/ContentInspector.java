@@ -14,8 +14,8 @@ import io.filereplication.disk.FileHasher.Hashed;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.store.Kept.Trust;
-import io.filereplication.store.LocalFiles.Presence;
-import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.PullStore.Presence;
+import io.filereplication.store.PullStore.Switched;
 import io.filereplication.store.StoreHost.Wanted;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -58,7 +58,7 @@ final class ContentInspector {
         this.rebuilding = parts.host().scheduler().newLock();
     }
 
-    /** See {@link LocalFiles#lookUp}. */
+    /** See {@link PullStore#lookUp}. */
     Presence lookUp(FileEntry entry) throws StorageException {
         FilePath path = entry.path();
         PublishedFile known = journal.get(path);
@@ -96,7 +96,7 @@ final class ContentInspector {
                         || foreign.hasFailedSync(entry.path(), stamp));
     }
 
-    /** See {@link LocalFiles#verify}. */
+    /** See {@link PullStore#verify}. */
     Presence verify(FileEntry entry, long bytesPerSecond) throws StorageException, InterruptedException {
         return verify(entry, bytesPerSecond, NO_PROGRESS);
     }

@@ -80,8 +80,8 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         exhaustedUntil = host.scheduler().nanoTime();
     }
 
-    /** See {@link LocalFiles#reclaimable}. */
-    LocalFiles.Reclaimable reclaimable() throws StorageException {
+    /** See {@link ViewStore#reclaimable}. */
+    ViewStore.Reclaimable reclaimable() throws StorageException {
         List<Kept> waiting = collector.collectNow();
         // Count the free space, then the trash, then the kept files. Files move in the opposite direction, so none is
         // counted twice.
@@ -101,7 +101,7 @@ final class FreeSpace implements SpaceReservations.Reclaimer {
         for (Kept file : waiting) {
             count.visit(file.place());
         }
-        return new LocalFiles.Reclaimable(bytes.get(), links);
+        return new ViewStore.Reclaimable(bytes.get(), links);
     }
 
     /**

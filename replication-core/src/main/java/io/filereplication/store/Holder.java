@@ -4,11 +4,11 @@ import io.filereplication.FileEntry;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Names;
 import io.filereplication.store.Kept.Trust;
-import io.filereplication.store.LocalFiles.Evidence;
-import io.filereplication.store.LocalFiles.HashedCopy;
-import io.filereplication.store.LocalFiles.Presence;
 import io.filereplication.store.PromiseResult.Declined;
 import io.filereplication.store.PromiseResult.Promised;
+import io.filereplication.store.PullStore.Evidence;
+import io.filereplication.store.PullStore.HashedCopy;
+import io.filereplication.store.PullStore.Presence;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -52,7 +52,7 @@ final class Holder {
         this.reuse = reuse;
     }
 
-    /** See {@link LocalFiles#promise}. */
+    /** See {@link PullStore#promise}. */
     List<PromiseResult> promise(List<FileEntry> puts, Evidence evidence) {
         if (puts.isEmpty()) {
             return List.of();
@@ -124,7 +124,7 @@ final class Holder {
         }
     }
 
-    /** See {@link LocalFiles#hashAndPromise}. */
+    /** See {@link PullStore#hashAndPromise}. */
     HashedCopy hashAndPromise(FileEntry put, LongConsumer progress) throws StorageException {
         PublishedFile published = journal.get(put.path());
         if (published != null && contents.rehashPublished(put.path(), put.sha256(), progress)) {

@@ -95,7 +95,7 @@ final class KeptFiles {
 
     // The in-memory record of each kept file.
 
-    /** See {@link LocalFiles#watchKept}. */
+    /** See {@link PullStore#watchKept}. */
     void watch(Consumer<FilePath> next) {
         watcher = next;
     }

@@ -9,12 +9,12 @@ import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Changed;
-import io.filereplication.store.LocalFiles.Outcome;
-import io.filereplication.store.LocalFiles.Presence;
-import io.filereplication.store.LocalFiles.Removal;
-import io.filereplication.store.LocalFiles.Result;
-import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.PullStore.Changed;
+import io.filereplication.store.PullStore.Outcome;
+import io.filereplication.store.PullStore.Presence;
+import io.filereplication.store.PullStore.Removal;
+import io.filereplication.store.PullStore.Result;
+import io.filereplication.store.PullStore.Switched;
 import io.filereplication.store.StoreHost.Wanted;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -81,12 +81,12 @@ final class Publisher {
         this.attributes = attributes;
     }
 
-    /** See {@link LocalFiles#publish}. */
+    /** See {@link PullStore#publish}. */
     Changed publish(List<FileEntry> entries) {
         return inOneSwitch(entries, List.of(), files -> run(choose(files), List.of(), false));
     }
 
-    /** See {@link LocalFiles#change}. */
+    /** See {@link PullStore#change}. */
     Changed change(List<FileEntry> entries, List<FilePath> removed, BooleanSupplier isDue) {
         return inOneSwitch(entries, removed, files -> {
             if (!manifest.isSettled() || !isDue.getAsBoolean()) {
@@ -293,12 +293,12 @@ final class Publisher {
     private void noteRemoval(FilePath path, @Nullable StorageException failure) {
         if (failure == null) {
             undeleted.remove(path);
-        } else if (undeleted.size() < LocalFiles.MAX_UNDELETED || undeleted.containsKey(path)) {
+        } else if (undeleted.size() < PullStore.MAX_UNDELETED || undeleted.containsKey(path)) {
             undeleted.put(path, String.valueOf(failure.getMessage()));
         }
     }
 
-    /** See {@link LocalFiles#undeleted}. */
+    /** See {@link PullStore#undeleted}. */
     Map<FilePath, String> undeleted() {
         undeleted.keySet().removeIf(path -> {
             PublishedFile known = journal.get(path);
@@ -387,7 +387,7 @@ final class Publisher {
                 && known.isStill(disk.stat(entry.path().value()));
     }
 
-    /** See {@link LocalFiles#remove}. */
+    /** See {@link PullStore#remove}. */
     List<Removal> remove(List<FilePath> paths) throws StorageException, InterruptedException {
         Set<FilePath> unreadable = new HashSet<>();
         for (FilePath path : paths) {

@@ -18,7 +18,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.OpenBytes;
 import io.filereplication.disk.SpaceReservations;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Placed;
+import io.filereplication.store.PutStore.Placed;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
@@ -73,7 +73,7 @@ final class Puts {
         this.holder = holder;
     }
 
-    /** See {@link LocalFiles#beginPut}. */
+    /** See {@link PutStore#beginPut}. */
     PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
         beginPut(maxPuts);
         try {
@@ -375,7 +375,7 @@ final class Puts {
             boolean isIntact = current == null
                     ? published != null
                             && published.entry().sha256().equals(sha256)
-                            && contents.lookUp(published.entry()) == LocalFiles.Presence.HERE
+                            && contents.lookUp(published.entry()) == PullStore.Presence.HERE
                     : (current.isLinked() ? kept.stat(current.name()) : current.stamp()) != null
                             || contents.digestsOf(current, path, sha256) != null;
             if (!isIntact) {
@@ -417,7 +417,7 @@ final class Puts {
         }
     }
 
-    /** See {@link LocalFiles#keepPlaced(List)}. */
+    /** See {@link PutStore#keepPlaced(List)}. */
     List<Placed> keepPlaced(List<FilePath> paths) {
         // A batch may use only half of the limit, so that other puts can still begin.
         int max = paths.size() == 1 ? maxPuts : Math.max(1, maxPuts / 2);
@@ -600,7 +600,7 @@ final class Puts {
         }
     }
 
-    /** See {@link LocalFiles#keepToCopy}. */
+    /** See {@link PutStore#keepToCopy}. */
     @Nullable
     PendingFile keepToCopy(FileEntry source, FilePath target) throws StorageException {
         boolean mayDeferCopy = ContentIndex.covers(source.sizeBytes())
@@ -608,7 +608,7 @@ final class Puts {
         return mayDeferCopy ? keepLinked(source, target, Kept.Sharing.UNDECIDED) : null;
     }
 
-    /** See {@link LocalFiles#keepLinked}. */
+    /** See {@link PutStore#keepLinked}. */
     @Nullable
     PendingFile keepLinked(FileEntry source, FilePath target, Kept.Sharing sharing) throws StorageException {
         beginPut(maxPuts);
@@ -646,7 +646,7 @@ final class Puts {
         }
     }
 
-    /** See {@link LocalFiles#keepDeleted}. */
+    /** See {@link PutStore#keepDeleted}. */
     PendingFile keepDeleted(DeletedFile deleted) throws StorageException, InterruptedException {
         FileEntry entry = deleted.entry();
         beginPut(maxPuts);

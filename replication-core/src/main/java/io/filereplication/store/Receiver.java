@@ -12,7 +12,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.PartialFiles;
 import io.filereplication.disk.SpaceReservations.Reservation;
-import io.filereplication.store.LocalFiles.Whole;
+import io.filereplication.store.PullStore.Whole;
 import io.filereplication.time.Scheduler;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -75,7 +75,7 @@ final class Receiver {
                 disk, parts.writeback(), e -> parts.log().failure(LOG, "cannot delete an empty partial file", e));
     }
 
-    /** See {@link LocalFiles#receive}. */
+    /** See {@link PullStore#receive}. */
     PartialFile receive(FileEntry entry, PartialFiles.@Nullable Open prefetched) throws StorageException {
         String name = begin(entry);
         try {
@@ -110,7 +110,7 @@ final class Receiver {
                         || entry.sizeBytes() == Arrival.UNKNOWN_SIZE);
     }
 
-    /** See {@link LocalFiles#prefetch}. */
+    /** See {@link PullStore#prefetch}. */
     PartialFile prefetch(FileEntry upload) throws StorageException {
         String name = begin(upload);
         try {
@@ -150,7 +150,7 @@ final class Receiver {
         return open == null || open.entry().sizeBytes() != sizeBytes ? null : open.arrival();
     }
 
-    /** See {@link LocalFiles#relayFailed}. */
+    /** See {@link PullStore#relayFailed}. */
     synchronized void relayFailed(FileEntry entry) {
         failedRelays.putIfAbsent(Names.of(entry), scheduler.nanoTime());
         if (failedRelays.size() > MAX_FAILED_RELAYS) {
@@ -204,7 +204,7 @@ final class Receiver {
         return entry.sizeBytes() <= PrefixDigests.CHUNK_BYTES ? entry.sizeBytes() : partials.missingBytes(entry, name);
     }
 
-    /** See {@link LocalFiles#keep}. */
+    /** See {@link PullStore#keep}. */
     List<Optional<StorageException>> keep(List<Whole> files) {
         List<Keeping> all = new ArrayList<>(files.size());
         try {

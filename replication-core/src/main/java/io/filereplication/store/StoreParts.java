@@ -8,7 +8,7 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.FileHasher;
 import io.filereplication.disk.Writeback;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.PullStore.Switched;
 import io.filereplication.trash.Trash;
 import io.filereplication.trash.TrashLimits;
 import java.util.List;
@@ -82,7 +82,7 @@ record StoreParts(
         });
     }
 
-    /** See {@link LocalFiles#watchSwitches}. Requires {@link #switching}. */
+    /** See {@link PullStore#watchSwitches}. Requires {@link #switching}. */
     void announce(Switched effect) {
         watchers.forEach(watcher -> watcher.accept(effect));
     }

@@ -8,7 +8,7 @@ import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.FileStamp;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.PullStore.Switched;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;

@@ -6,8 +6,8 @@ import io.filereplication.disk.Disk;
 import io.filereplication.disk.Disk.Seen;
 import io.filereplication.disk.Names;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Found;
 import io.filereplication.store.LocalFiles.Unregistrable;
+import io.filereplication.store.PutStore.Found;
 import java.nio.charset.StandardCharsets;
 import java.util.HashSet;
 import java.util.List;
@@ -16,7 +16,7 @@ import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One walk of the root, which reports the files with a prefix that this node has not published. See {@link LocalFiles#unpublished}. */
+/** One walk of the root, which reports the files with a prefix that this node has not published. See {@link PutStore#unpublished}. */
 record UnpublishedWalk(Disk disk, NodeLog log, String prefix, Predicate<FilePath> isPublished, Found found) {
     private static final Logger LOG = LoggerFactory.getLogger(UnpublishedWalk.class);
     /** A file system has this directory at its top, and only root may read it. */

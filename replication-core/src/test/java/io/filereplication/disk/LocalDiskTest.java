@@ -14,9 +14,10 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.StorageException.Kind;
 import io.filereplication.store.LocalFiles;
-import io.filereplication.store.LocalFiles.Evidence;
-import io.filereplication.store.LocalFiles.Outcome;
 import io.filereplication.store.PromiseResult;
+import io.filereplication.store.PullStore;
+import io.filereplication.store.PullStore.Evidence;
+import io.filereplication.store.PullStore.Outcome;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreFixture;
 import io.filereplication.time.Deadline;
@@ -205,7 +206,7 @@ final class LocalDiskTest extends DiskContract {
                 assertThat(store.open(entry.path(), entry.sha256(), entry.sizeBytes()))
                         .as(path)
                         .isNotInstanceOf(LocalFiles.Opening.Opened.class);
-                assertThat(store.verify(entry, 0)).as(path).isEqualTo(LocalFiles.Presence.ABSENT);
+                assertThat(store.verify(entry, 0)).as(path).isEqualTo(PullStore.Presence.ABSENT);
                 assertThatThrownBy(() -> store.keepPlaced(entry.path()))
                         .as(path)
                         .isInstanceOf(StorageException.class);
@@ -230,7 +231,7 @@ final class LocalDiskTest extends DiskContract {
                         .allMatch(Optional::isEmpty);
             }
             Files.createSymbolicLink(root().resolve("link"), temporary);
-            LocalFiles.Changed refused = store.change(files, List.of(old.path()), () -> true);
+            PullStore.Changed refused = store.change(files, List.of(old.path()), () -> true);
             assertThat(refused.hasChanged()).isFalse();
             assertThat(refused.files().get(1).failure()).hasMessageContaining("remove link");
             assertThat(root().resolve("a")).doesNotExist();
@@ -238,7 +239,7 @@ final class LocalDiskTest extends DiskContract {
 
             Files.delete(root().resolve("link"));
             assertThat(store.change(files, List.of(old.path()), () -> true).files())
-                    .allMatch(outcome -> outcome.result() == LocalFiles.Result.PUBLISHED);
+                    .allMatch(outcome -> outcome.result() == PullStore.Result.PUBLISHED);
             assertThat(root().resolve("link/b")).hasBinaryContent(CONTENT);
             assertThat(root().resolve("old")).doesNotExist();
         }

@@ -12,8 +12,9 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.store.LocalFiles;
-import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.PromiseResult.Declined;
+import io.filereplication.store.PullStore;
+import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.store.PutFile;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.testing.WatchedStore;
@@ -178,7 +179,7 @@ final class RelayTest extends FetchFixture {
 
         assertFailed(fetch(item(entry, content, 0)), FetchException.Kind.FILE_NOT_ON_PEER, 0);
         assertThat(store.files()
-                        .keep(List.of(new LocalFiles.Whole(partial, hasher.digests())))
+                        .keep(List.of(new PullStore.Whole(partial, hasher.digests())))
                         .get(0))
                 .isPresent();
         assertThat(store.files().isKept(entry)).isFalse();

@@ -291,7 +291,7 @@ class SessionRenewalTest extends FetchFixture {
         try (FileServer server = new FileServer(
                 credentials(serverSecrets, PEER),
                 peer.manifest,
-                peer.files.files(),
+                peer.files,
                 () -> peer.members,
                 bad -> true,
                 (requester, files) -> List.of(),

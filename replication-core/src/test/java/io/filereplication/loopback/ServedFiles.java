@@ -6,25 +6,21 @@ import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
+import io.filereplication.store.FileSource;
 import io.filereplication.store.LocalFiles;
-import java.lang.reflect.Method;
-import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.jspecify.annotations.Nullable;
 
 /** The files of a serving node in memory. A test can corrupt files and delay reads. Counts open files. */
-public final class ServedFiles {
+public final class ServedFiles implements FileSource {
     private final Map<Name, Copy> copies = new ConcurrentHashMap<>();
     private final List<FilePath> doubted = new CopyOnWriteArrayList<>();
     private Reading reading = (path, position) -> {};
     private final AtomicInteger open = new AtomicInteger();
-    private final LocalFiles files = (LocalFiles)
-            Proxy.newProxyInstance(LocalFiles.class.getClassLoader(), new Class<?>[] {LocalFiles.class}, this::call);
 
     /** One content of a path. */
     private record Name(FilePath path, Sha256 sha256) {
@@ -39,27 +35,9 @@ public final class ServedFiles {
         void before(FilePath path, long position) throws StorageException;
     }
 
-    /** Handles the methods that a server calls. Other methods fail. */
-    private @Nullable Object call(Object proxy, Method method, Object[] arguments) {
-        if (method.getName().equals("open")) {
-            return open(new Name((FilePath) arguments[0], (Sha256) arguments[1]), (long) arguments[2]);
-        }
-        if (method.getName().equals("doubt")) {
-            doubted.add((FilePath) arguments[0]);
-            return null;
-        }
-        if (method.getName().equals("cannotRelay")) {
-            return false;
-        }
-        if (method.getName().equals("arrival")) {
-            return null;
-        }
-        throw new UnsupportedOperationException("A server does not call " + method);
-    }
-
-    /** Returns these files for the server. */
-    public LocalFiles files() {
-        return files;
+    @Override
+    public void doubt(FilePath path, Sha256 sha256) {
+        doubted.add(path);
     }
 
     /** Stores {@code content} as the verified bytes of {@code entry}. */
@@ -98,16 +76,17 @@ public final class ServedFiles {
         return open.get();
     }
 
-    private LocalFiles.Opening open(Name name, long sizeBytes) {
-        Copy copy = copies.get(name);
+    @Override
+    public LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) {
+        Copy copy = copies.get(new Name(path, sha256));
         if (copy == null || copy.digests.sizeBytes() != sizeBytes) {
             return new LocalFiles.Opening.NotHere();
         }
-        if (doubted.contains(name.path())) {
+        if (doubted.contains(path)) {
             return new LocalFiles.Opening.NotReady();
         }
         open.incrementAndGet();
-        return new LocalFiles.Opening.Opened(new MemoryFile(name.path(), copy));
+        return new LocalFiles.Opening.Opened(new MemoryFile(path, copy));
     }
 
     private static final class Copy {

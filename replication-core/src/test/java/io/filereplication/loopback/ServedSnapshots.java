@@ -47,11 +47,11 @@ public final class ServedSnapshots implements SnapshotSource {
 
     @Override
     public LocalFiles.Opening open(FilePath label, Sha256 sha256, long sizeBytes) throws StorageException {
-        return files.files().open(FilePath.of(sha256.hex()), sha256, sizeBytes);
+        return files.open(FilePath.of(sha256.hex()), sha256, sizeBytes);
     }
 
     @Override
     public void doubt(FilePath label, Sha256 sha256) throws StorageException {
-        files.files().doubt(FilePath.of(sha256.hex()), sha256);
+        files.doubt(FilePath.of(sha256.hex()), sha256);
     }
 }

@@ -8,7 +8,7 @@ import io.filereplication.NodeId;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.serve.ServeConfig;
-import io.filereplication.store.LocalFiles;
+import io.filereplication.store.FileSource;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.ManualScheduler;
@@ -38,7 +38,7 @@ public final class ServingNode {
     public final BandwidthLimits<NodeId> outgoing;
     private long restarts;
     public final ServeCapacity capacity;
-    private LocalFiles served = files.files();
+    private FileSource served = files;
     private FileServer server;
 
     public ServingNode(NodeId id, Set<NodeId> members, ServeConfig config, ManualScheduler scheduler) {
@@ -94,7 +94,7 @@ public final class ServingNode {
     }
 
     /** Serves {@code others} instead of {@link #files}. */
-    public void serve(LocalFiles others) {
+    public void serve(FileSource others) {
         served = others;
         restart();
     }

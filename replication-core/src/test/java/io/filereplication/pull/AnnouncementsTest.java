@@ -8,7 +8,7 @@ import io.filereplication.FilePath;
 import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Switched;
+import io.filereplication.store.PullStore.Switched;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;

@@ -99,7 +99,7 @@ class ServeCapacityTest {
         try (FileServer second = new FileServer(
                 credentials,
                 node.manifest,
-                node.files.files(),
+                node.files,
                 () -> node.members,
                 node.reverified::add,
                 node::hold,

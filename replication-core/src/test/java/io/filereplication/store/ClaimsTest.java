@@ -19,8 +19,8 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.log.NodeLog;
-import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.PromiseResult.Promised;
+import io.filereplication.store.PullStore.Evidence;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -72,7 +72,7 @@ final class ClaimsTest {
     }
 
     private void publish(FileEntry entry) {
-        assertThat(store.publish(List.of(entry)).files().get(0).result()).isEqualTo(LocalFiles.Result.PUBLISHED);
+        assertThat(store.publish(List.of(entry)).files().get(0).result()).isEqualTo(PullStore.Result.PUBLISHED);
     }
 
     private void replaceByRename(byte[] content) {
@@ -348,7 +348,7 @@ final class ClaimsTest {
     void aLookupDuringTheRemovalOfAFileReportsItAbsent() throws Exception {
         fixture.pull(store, "a", ONE, 1);
         fixture.manifest.delete(A, 2);
-        FutureTask<LocalFiles.Presence> found = new FutureTask<>(() -> store.lookUp(FIRST));
+        FutureTask<PullStore.Presence> found = new FutureTask<>(() -> store.lookUp(FIRST));
         Thread pull = new Thread(found);
         disk = disk.kill();
         store = fixture.start(new CountingDisk(disk) {
@@ -361,7 +361,7 @@ final class ClaimsTest {
         });
         store.remove(List.of(A));
 
-        assertThat(found.get(1, TimeUnit.MINUTES)).isEqualTo(LocalFiles.Presence.ABSENT);
+        assertThat(found.get(1, TimeUnit.MINUTES)).isEqualTo(PullStore.Presence.ABSENT);
     }
 
     @Test

@@ -13,7 +13,7 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
-import io.filereplication.store.LocalFiles.HashedCopy;
+import io.filereplication.store.PullStore.HashedCopy;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.FutureTask;

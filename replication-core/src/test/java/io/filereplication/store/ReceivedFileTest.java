@@ -15,10 +15,10 @@ import io.filereplication.disk.CountingDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.store.LocalFiles.Evidence;
-import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.PromiseResult.Declined;
 import io.filereplication.store.PromiseResult.Promised;
+import io.filereplication.store.PullStore.Evidence;
+import io.filereplication.store.PullStore.Result;
 import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -81,7 +81,7 @@ final class ReceivedFileTest {
         putting.get().close();
         publisher[0].join();
         assertThat(disk.bytes("a")).isEqualTo(content);
-        assertThat(store.lookUp(entry)).as("the journal has the file's stamp").isEqualTo(LocalFiles.Presence.HERE);
+        assertThat(store.lookUp(entry)).as("the journal has the file's stamp").isEqualTo(PullStore.Presence.HERE);
     }
 
     /** The disk is full when the file is to be published, and still full at the next start. */
@@ -117,7 +117,7 @@ final class ReceivedFileTest {
     void startupFinishesAnInterruptedPublishOfAnOlderBuild() throws Exception {
         MemoryDisk next = unfinishedSwitchOfAnEarlierBuild();
 
-        assertThat(fixture.open(next).lookUp(entry)).isEqualTo(LocalFiles.Presence.HERE);
+        assertThat(fixture.open(next).lookUp(entry)).isEqualTo(PullStore.Presence.HERE);
         assertThat(next.bytes("a")).isEqualTo(content);
         assertThat(next.list(Names.PARTIAL)).isEmpty();
     }
@@ -129,7 +129,7 @@ final class ReceivedFileTest {
         Store restarted = fixture.start(next);
         next.failWhen(Kind.NO_ROOM, step -> false);
 
-        assertThat(restarted.lookUp(entry)).isEqualTo(LocalFiles.Presence.ABSENT);
+        assertThat(restarted.lookUp(entry)).isEqualTo(PullStore.Presence.ABSENT);
         assertThat(restarted.received(entry)).isEqualTo(content.length);
         assertThat(StoreFixture.publish(restarted, entry, content).result()).isEqualTo(Result.PUBLISHED);
     }
@@ -236,7 +236,7 @@ final class ReceivedFileTest {
                 .containsExactly(new Promised(fixture.manifest.round()));
         fails[0] = false;
         assertThat(store.change(List.of(entry), List.of(), () -> true).files())
-                .extracting(LocalFiles.Outcome::result)
+                .extracting(PullStore.Outcome::result)
                 .containsExactly(Result.PUBLISHED);
     }
 
@@ -272,7 +272,7 @@ final class ReceivedFileTest {
         keep(store, entry, content);
         assertThat(disk.delete(Names.inKept(Names.of(entry)))).isTrue();
         assertThat(store.change(List.of(entry), List.of(), () -> true).files())
-                .extracting(LocalFiles.Outcome::result)
+                .extracting(PullStore.Outcome::result)
                 .containsExactly(Result.FAILED);
         assertThat(store.isKept(entry)).isFalse();
         assertThat(StoreFixture.publish(store, entry, content).result()).isEqualTo(Result.PUBLISHED);

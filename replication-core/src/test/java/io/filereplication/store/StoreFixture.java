@@ -13,8 +13,8 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.Disk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles.Opening;
-import io.filereplication.store.LocalFiles.Outcome;
-import io.filereplication.store.LocalFiles.Whole;
+import io.filereplication.store.PullStore.Outcome;
+import io.filereplication.store.PullStore.Whole;
 import io.filereplication.testing.MapManifest;
 import io.filereplication.time.ManualScheduler;
 import io.filereplication.trash.TrashLimits;
@@ -183,7 +183,7 @@ public final class StoreFixture {
         FileEntry entry = entry(path, content, index);
         manifest.register(entry);
         Outcome outcome = publish(files, entry, content);
-        if (outcome.result() != LocalFiles.Result.PUBLISHED) {
+        if (outcome.result() != PullStore.Result.PUBLISHED) {
             throw new AssertionError(outcome);
         }
         return entry;

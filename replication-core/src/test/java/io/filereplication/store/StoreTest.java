@@ -29,15 +29,15 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.disk.SpaceReservations;
-import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.LocalFiles.Opening;
-import io.filereplication.store.LocalFiles.Outcome;
-import io.filereplication.store.LocalFiles.Presence;
-import io.filereplication.store.LocalFiles.Removal;
-import io.filereplication.store.LocalFiles.Result;
 import io.filereplication.store.LocalFiles.Surplus;
-import io.filereplication.store.LocalFiles.Whole;
 import io.filereplication.store.PromiseResult.Declined;
+import io.filereplication.store.PullStore.Evidence;
+import io.filereplication.store.PullStore.Outcome;
+import io.filereplication.store.PullStore.Presence;
+import io.filereplication.store.PullStore.Removal;
+import io.filereplication.store.PullStore.Result;
+import io.filereplication.store.PullStore.Whole;
 import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -558,7 +558,7 @@ final class StoreTest {
         remove(A);
         assertThat(disk.published().get(A)).isEqualTo(TWO);
         assertThat(store.isPublished(unwanted)).isFalse();
-        assertThat(store.lookUp(unwanted)).isEqualTo(LocalFiles.Presence.ABSENT);
+        assertThat(store.lookUp(unwanted)).isEqualTo(PullStore.Presence.ABSENT);
 
         fixture.manifest.register(entry("d/a", LARGE, 4, OTHER));
         remove(A);
@@ -626,7 +626,7 @@ final class StoreTest {
             try (PartialFile file = store.receive(second)) {
                 assertThat(file.digests()).isEqualTo(digests(TWO));
             }
-            List<LocalFiles.Switched> switches = new ArrayList<>();
+            List<PullStore.Switched> switches = new ArrayList<>();
             store.watchSwitches(switches::add);
             publish(store, second, TWO);
             assertThat(switches)
@@ -846,7 +846,7 @@ final class StoreTest {
         disk.failReads(name -> name.endsWith("lost+found/"));
         List<String> unreadable = new ArrayList<>();
 
-        store.unpublished("", new LocalFiles.Found() {
+        store.unpublished("", new PutStore.Found() {
             @Override
             public void file(FilePath path, long sizeBytes) {}
 

@@ -14,8 +14,8 @@ import io.filereplication.StorageException;
 import io.filereplication.disk.LocalDisk;
 import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.SimulatedCrash;
-import io.filereplication.store.LocalFiles.Outcome;
-import io.filereplication.store.LocalFiles.Result;
+import io.filereplication.store.PullStore.Outcome;
+import io.filereplication.store.PullStore.Result;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -127,7 +127,7 @@ final class StoreThreadsTest {
         Store next = fixture.start(LocalDisk.open(root));
         assertThat(published).hasSize(THREADS * (FILES - FILES / 5));
         for (FileEntry entry : published) {
-            assertThat(next.lookUp(entry)).isEqualTo(LocalFiles.Presence.HERE);
+            assertThat(next.lookUp(entry)).isEqualTo(PullStore.Presence.HERE);
             assertThat(served(next, entry)).hasSize((int) entry.sizeBytes());
         }
         assertThat(next.page(null, 1_000)).hasSize(published.size());

@@ -275,7 +275,7 @@ final class SwitchCrashTest {
 
         private void makeSwitch(int number, StoreFixture fixture, Store store) throws StorageException {
             registerUpTo(number + 1, fixture);
-            List<LocalFiles.Whole> files = new ArrayList<>();
+            List<PullStore.Whole> files = new ArrayList<>();
             List<FilePath> removed = new ArrayList<>();
             for (Map.Entry<String, String> change :
                     scenario.switches().get(number).entrySet()) {
@@ -290,7 +290,7 @@ final class SwitchCrashTest {
                     files.stream().map(file -> file.file().entry()).toList();
             assertThat(store.keep(files)).allMatch(Optional::isEmpty);
             assertThat(store.change(entries, removed, () -> true).files())
-                    .allMatch(outcome -> outcome.result() == LocalFiles.Result.PUBLISHED);
+                    .allMatch(outcome -> outcome.result() == PullStore.Result.PUBLISHED);
         }
 
         /** Returns the contents of all files, with or without partial ones. */
@@ -321,7 +321,7 @@ final class SwitchCrashTest {
                         .whole()
                         .equals(file.entry().sha256())) {
                     faults.add(when + ": " + file.path() + " has a wrong file");
-                } else if (store.lookUp(file.entry()) != LocalFiles.Presence.HERE) {
+                } else if (store.lookUp(file.entry()) != PullStore.Presence.HERE) {
                     faults.add(when + ": " + file.path() + " has to be hashed");
                 }
             }

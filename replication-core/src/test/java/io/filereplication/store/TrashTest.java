@@ -17,9 +17,9 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles.Emptied;
-import io.filereplication.store.LocalFiles.Evidence;
 import io.filereplication.store.LocalFiles.Opening;
 import io.filereplication.store.PromiseResult.Promised;
+import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.trash.TrashLimits;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -102,7 +102,7 @@ final class TrashTest {
             store.keep(List.of(StoreFixture.receive(store, entry, content)));
         }
         assertThat(store.change(puts, removed, () -> true).files())
-                .allMatch(file -> file.result() == LocalFiles.Result.PUBLISHED);
+                .allMatch(file -> file.result() == PullStore.Result.PUBLISHED);
     }
 
     private FileEntry putAndDelete(String path, byte[] content) throws StorageException {

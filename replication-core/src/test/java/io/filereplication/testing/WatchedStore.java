@@ -12,6 +12,7 @@ import io.filereplication.disk.MemoryDisk;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles;
 import io.filereplication.store.PendingFile;
+import io.filereplication.store.PullStore;
 import io.filereplication.store.PutFile;
 import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
@@ -103,7 +104,7 @@ public final class WatchedStore implements AutoCloseable {
         long applied = manifest.appliedIndex();
         manifest.put(entry);
         manifest.applyUpTo(Math.max(applied, entry.lsn().index()));
-        LocalFiles.Outcome outcome = possible(() -> {
+        PullStore.Outcome outcome = possible(() -> {
             store.opened();
             PartialFile file = store.receive(entry);
             PrefixDigests known = file.digests();
@@ -111,10 +112,10 @@ public final class WatchedStore implements AutoCloseable {
                 file.truncate(0);
                 file.append(ByteBuffer.wrap(content));
             }
-            var unused = store.keep(List.of(new LocalFiles.Whole(file, known == null ? digests(content) : known)));
+            var unused = store.keep(List.of(new PullStore.Whole(file, known == null ? digests(content) : known)));
             return store.publish(List.of(entry)).files().get(0);
         });
-        if (outcome.result() != LocalFiles.Result.PUBLISHED) {
+        if (outcome.result() != PullStore.Result.PUBLISHED) {
             throw new AssertionError(entry + ": " + outcome);
         }
         manifest.applyUpTo(applied);
