@@ -32,4 +32,17 @@ final class PrefixHasherTest {
             assertThat(hasher.digests().upTo(PrefixDigests.CHUNK_BYTES)).isEqualTo(chunk);
         }
     }
+
+    @Test
+    void digestsThatAreRestoredFromTheirBytesEqualTheOriginal() {
+        PrefixHasher hasher = new PrefixHasher();
+        hasher.update(ByteBuffer.wrap(new byte[] {1, 2, 3}));
+        PrefixDigests original = hasher.digests();
+
+        assertThat(PrefixDigests.of(original.toBytes(), 3))
+                .isEqualTo(original)
+                .hasSameHashCodeAs(original)
+                .isNotEqualTo(PrefixDigests.of(new byte[Sha256.BYTES], 3))
+                .hasToString("prefix digests of 3 bytes");
+    }
 }

@@ -47,6 +47,26 @@ class ManifestCommandsTest {
     }
 
     @Test
+    void aRemovedListenerGetsNoFurtherChanges() {
+        ManifestFixture.Heard remaining = new ManifestFixture.Heard();
+        log.manifest.addListener(remaining);
+        log.apply(put("a", "one"));
+
+        log.manifest.removeListener(heard);
+        log.apply(put("b", "two"));
+
+        assertThat(heard.events).containsExactly("1.0 puts [a@1.0] deletes []");
+        assertThat(remaining.events).hasSize(2);
+    }
+
+    @Test
+    void toStringNamesTheGroupAndTheAppliedIndex() {
+        log.apply(put("a", "one"));
+
+        assertThat(log.manifest).hasToString("manifest of " + ManifestFixture.GROUP + " at 1");
+    }
+
+    @Test
     void newContentAtAPathHasANewVersion() {
         log.apply(put("a", "one"));
         assertThat(log.apply(put("a", "three"))).isEqualTo(Outcome.DONE);

@@ -12,6 +12,8 @@ import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.OpenFile;
+import io.filereplication.Problem;
+import io.filereplication.plugin.FileReplicationNode.Refusal;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
@@ -32,7 +34,9 @@ import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -84,6 +88,42 @@ class FileReplicationNodeTest {
             assertThat(node.files().deleteAsync(FilePath.of("a/b")).join()).isTrue();
             assertThat(node.files().deleteAsync(FilePath.of("a/b")).join()).isFalse();
         }
+    }
+
+    @Test
+    void theCaughtUpIndexIsUnknownBeforeTheStartAndThenReachesAPut() throws Exception {
+        try (FileReplicationNode node = builder().build()) {
+            assertThat(node.group().caughtUpIndex()).isEqualTo(-1);
+
+            node.start();
+            Path source = Files.writeString(directory.resolve("a"), "a");
+            FileEntry entry = node.files().put(FilePath.of("a"), source, Attributes.NONE);
+
+            await().atMost(Duration.ofMinutes(1))
+                    .until(
+                            node.group()::caughtUpIndex,
+                            index -> index >= entry.lsn().index());
+        }
+    }
+
+    @Test
+    void theStatusShowsAProblemOfTheProgramWhileItsSourceReportsIt() throws Exception {
+        AtomicReference<Optional<String>> problem = new AtomicReference<>(Optional.of("The index is stale"));
+        try (FileReplicationNode node = builder().build()) {
+            node.start();
+            node.group().addProblemSource(problem::get);
+            assertThat(node.group().members().here().problems()).contains("The index is stale");
+
+            problem.set(Optional.empty());
+
+            assertThat(node.group().members().here().problems()).doesNotContain("The index is stale");
+        }
+    }
+
+    @Test
+    void aRefusalWithoutDetailsHasTheCodeUnknown() {
+        assertThat(new Refusal("Not a member", true))
+                .isEqualTo(new Refusal("Not a member", true, Problem.Code.UNKNOWN.problem("Not a member")));
     }
 
     @Test

@@ -9,6 +9,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
+import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
@@ -119,6 +120,29 @@ class FileReplicationServerTest {
 
         assertThat(server.group(id).raftProblem().orElseThrow().details().code())
                 .isEqualTo(Problem.Code.AWAITING_GROUP);
+    }
+
+    @Test
+    void reportsTheTimeSinceAMemberRepliedOnlyAfterItsFirstReply() throws Exception {
+        EmbeddedMember late = EmbeddedMember.of("n2", directory);
+        RaftGroup both = RaftGroup.valueOf(id, member.peer(), late.peer());
+        ReplicatedGroup first = start(member.builder(both)).group(id);
+        assertThat(first.sinceAnswer(NodeId.of("n2"))).isEmpty();
+        long startNanos = System.nanoTime();
+
+        start(late.builder(both));
+
+        Duration since = await().atMost(TIMEOUT)
+                .until(() -> first.sinceAnswer(NodeId.of("n2")), Optional::isPresent)
+                .orElseThrow();
+        assertThat(since).isBetween(Duration.ZERO, Duration.ofNanos(System.nanoTime() - startNanos));
+    }
+
+    @Test
+    void toStringNamesTheServer() throws Exception {
+        try (FileReplicationServer server = member.builder(group).build()) {
+            assertThat(server.toString()).contains("n1");
+        }
     }
 
     @Test

@@ -172,6 +172,7 @@ class RecoveryTest {
         assertThat(report.files()).isEqualTo(3);
         assertThat(report.missing()).containsExactly(FilePath.of("stays"));
         assertThat(report.oldLog()).isEmpty();
+        assertThat(report.toString()).contains(report.history(), "index " + report.lastIndex(), "3 files, 1 missing");
         assertThat(contents()).isEqualTo(before);
     }
 

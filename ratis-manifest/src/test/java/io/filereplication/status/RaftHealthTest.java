@@ -2,6 +2,7 @@ package io.filereplication.status;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Problem.Code;
 import java.io.IOException;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
@@ -149,5 +150,11 @@ class RaftHealthTest {
         }
         silentMillis = 10_000;
         assertThat(health.problem()).isPresent();
+    }
+
+    @Test
+    void aProblemWithoutDetailsHasTheCodeUnknown() {
+        assertThat(new RaftHealth.Problem("The log failed", true))
+                .isEqualTo(new RaftHealth.Problem("The log failed", true, Code.UNKNOWN.problem("The log failed")));
     }
 }
