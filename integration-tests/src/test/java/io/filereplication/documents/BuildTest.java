@@ -1,0 +1,68 @@
+package io.filereplication.documents;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** Checks the parts of the build that repeat a list from another file. */
+class BuildTest {
+    private static final String PROPERTY = "([a-z0-9]+(?:\\.[a-z0-9-]+)+)";
+
+    /** Maven passes all properties to tests, but a profile that starts a program must list each one. */
+    @ParameterizedTest
+    @CsvSource({
+        "ratis-manifest,    src/test/java/io/filereplication/simulation",
+        "integration-tests, src/main/java/io/filereplication/benchmark",
+        "replication-core,  src/test/java/io/filereplication/fuzz"
+    })
+    void everyDocumentedPropertyReachesTheProgramThatReadsIt(String module, String sources) throws IOException {
+        String documents =
+                Documents.read("docs/internals/campaigns.md") + Documents.read("docs/internals/benchmarks.md");
+        List<String> properties = propertiesIn(Documents.root().resolve(module).resolve(sources));
+        properties.retainAll(find("(?:-D|`)" + PROPERTY, documents));
+        String pom = Documents.read(module + "/pom.xml");
+
+        assertThat(properties)
+                .as("the properties that %s/pom.xml must pass on and declare", module)
+                .isNotEmpty()
+                .isSubsetOf(find("-D" + PROPERTY + "=\\$\\{\\1}", pom))
+                .isSubsetOf(find("<" + PROPERTY, pom));
+    }
+
+    @Test
+    void theScriptAndTheWorkflowRunEveryStage() throws IOException {
+        String script = Documents.read(".ci/run");
+        List<String> stages = find("(?m)^stage_(\\w+)\\(", script);
+
+        assertThat(find("run_if_selected (\\w+)", script)).isEqualTo(stages);
+        assertThat(Documents.read(".github/workflows/ci.yml")).contains("stage: " + stages);
+    }
+
+    /** Returns the string literals that look like the name of a property. */
+    private static List<String> propertiesIn(Path directory) throws IOException {
+        List<String> properties = new ArrayList<>();
+        try (Stream<Path> files = Files.walk(directory)) {
+            for (Path source : files.filter(Files::isRegularFile).toList()) {
+                properties.addAll(find("\"" + PROPERTY + "\"", Files.readString(source)));
+            }
+        }
+        return properties;
+    }
+
+    private static List<String> find(String regex, String text) {
+        return Pattern.compile(regex)
+                .matcher(text)
+                .results()
+                .map(match -> match.group(1))
+                .toList();
+    }
+}
