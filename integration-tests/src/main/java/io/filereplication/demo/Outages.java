@@ -76,16 +76,23 @@ final class Outages {
                 .setRetryPolicy(RetryPolicies.noRetry())
                 .build()) {
             for (RaftPeer peer : peers) {
-                // On a slow machine, the request can time out, or return an earlier snapshot.
-                Awaitility.await(peer.getId() + " has taken a snapshot")
-                        .atMost(TestCluster.LONG_TIMEOUT)
-                        .ignoreExceptionsInstanceOf(IOException.class)
-                        .until(() -> client.getSnapshotManagementApi(peer.getId())
-                                        .create(true, TIMEOUT_MILLIS)
-                                        .getLogIndex()
-                                >= index);
+                // A snapshot that ends in the background while entries are applied purges nothing, but the next one
+                // does.
+                takeSnapshot(client, peer, index);
+                takeSnapshot(client, peer, index);
             }
         }
+    }
+
+    /** Repeats the request, because on a slow machine it can time out, or return a snapshot before {@code index}. */
+    private static void takeSnapshot(RaftClient client, RaftPeer peer, long index) {
+        Awaitility.await(peer.getId() + " has taken a snapshot")
+                .atMost(TestCluster.LONG_TIMEOUT)
+                .ignoreExceptionsInstanceOf(IOException.class)
+                .until(() -> client.getSnapshotManagementApi(peer.getId())
+                                .create(true, TIMEOUT_MILLIS)
+                                .getLogIndex()
+                        >= index);
     }
 
     /** Restarts a killed node, and waits until it has all files. */

@@ -506,10 +506,26 @@ public final class ManifestStateMachine extends BaseStateMachine {
         }
         long taken = snapshots.newestIndex();
         if (taken < 0) {
+            snapshots.later(this::replyWithFirstSnapshot);
             throw new IOException(
                     "There is no snapshot yet: the first one is still being written, or it failed. Try again");
         }
         return taken;
+    }
+
+    /**
+     * Runs after the first snapshot was written. Ratis only logs an exception of {@link #takeSnapshot}, so the request
+     * and all its repetitions would otherwise wait for its timeout.
+     */
+    private void replyWithFirstSnapshot() {
+        long index = snapshots.newestIndex();
+        try {
+            if (index >= 0) {
+                var unused = SnapshotReplyFix.reply(getServer().join().getDivision(getGroupId()), index);
+            }
+        } catch (IOException e) {
+            LOG.debug("Group {} was just removed", getGroupId(), e);
+        }
     }
 
     /** Returns true if a client waits for an entry after {@code applied}. Entries that Ratis itself commits after each client entry do not count. */
