@@ -1,11 +1,9 @@
 package io.filereplication.manifest;
 
-import org.apache.ratis.protocol.RaftClientRequest;
-import org.apache.ratis.protocol.Message;
-import io.filereplication.NodeId;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.NodeId;
 import io.filereplication.testing.FreePorts;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -15,16 +13,16 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.SnapshotManagementRequest;
 import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -58,7 +56,7 @@ final class RequestedSnapshotTest {
             await().atMost(TIMEOUT).until(division::isLeaderReady);
             applyAnEntry(server, "n1");
             await().atMost(TIMEOUT).until(() -> division.getLastAppliedIndex() > 0);
-isDiskSlow.set(true);
+            isDiskSlow.set(true);
 
             CompletableFuture<RaftClientReply> reply =
                     server.snapshotManagementAsync(SnapshotManagementRequest.newCreate(
@@ -89,7 +87,9 @@ isDiskSlow.set(true);
                 .setType(RaftClientRequest.writeRequestType())
                 .setMessage(Message.valueOf(LogEntries.open(NodeId.of(writer), ManifestFixture.PROCESS, Session.NONE)))
                 .build();
-        assertThat(server.submitClientRequestAsync(request)).succeedsWithin(TIMEOUT).matches(RaftClientReply::isSuccess);
+        assertThat(server.submitClientRequestAsync(request))
+                .succeedsWithin(TIMEOUT)
+                .matches(RaftClientReply::isSuccess);
     }
 
     private RaftServer serverWith(ManifestStateMachine machine) throws Exception {

@@ -220,7 +220,7 @@ class ServingThreadsTest {
                 seen(FileSource.class, files),
                 () -> Set.of(CLIENT, OTHER_CLIENT, SERVER),
                 e -> true,
-                (requester, toHold) -> List.of(),
+                (requester, toHold, awaitsLargeFiles) -> List.of(),
                 shared.capacity,
                 new Random(1));
     }

@@ -401,7 +401,8 @@ final class Disturbance {
             return 0;
         }
         if (kind < 95 - percent) {
-            return 1 + faults.below(3_000);
+            // Members relay the larger ones of these while the hold request waits.
+            return (kind < 20 ? 140_000 : 1) + faults.below(3_000);
         }
         return (kind < 100 - percent ? 1 : 2) * PrefixDigests.CHUNK_BYTES + faults.below(5_000);
     }

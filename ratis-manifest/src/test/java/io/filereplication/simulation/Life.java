@@ -233,11 +233,11 @@ final class Life {
                 new CheckedServedFiles(node, files()),
                 members,
                 made::verifySoon,
-                (requester, toHold) -> {
+                (requester, toHold, awaitsLargeFiles) -> {
                     toHold.stream().filter(FileToHold::isUpload).forEach(upload -> offered.add(upload.sha256()));
                     return declinesUploads && toHold.stream().allMatch(FileToHold::isUpload)
                             ? Collections.nCopies(toHold.size(), HoldAnswer.NOT_WANTED)
-                            : world.variant().hold(node, toHold, () -> made.hold(requester, toHold));
+                            : world.variant().hold(node, toHold, () -> made.hold(requester, toHold, awaitsLargeFiles));
                 },
                 new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
                 random.split());

@@ -26,7 +26,6 @@ final class Spread {
     private static final long SECOND = 1_000_000_000L;
     private static final long POLL_NANOS = SECOND / 200;
     private static final long TIMEOUT_SECONDS = 600;
-    private static final int SLOWER = 10;
     private static final int SWITCH_PERMILLE = 100;
 
     /** The part of a run in which a member fails. */
@@ -255,20 +254,7 @@ final class Spread {
         }
         failed = member;
         kernel.trace().comment(member + " fails: " + failure);
-        switch (failure.fault()) {
-            case SLOW -> links.limit(member.id(), plan.bytesPerSecond() / SLOWER);
-            case PAUSED -> running(member).pause();
-            case FROZEN -> member.process().stop(true);
-            case FULL -> member.full(true);
-            case READ_ONLY -> member.condition(SimulatedDisk.Condition.READ_ONLY);
-            case DEAD -> member.die();
-            case CUT_OFF ->
-                world.nodes().stream()
-                        .filter(other -> other != member)
-                        .forEach(other -> world.network().cut(member.id(), other.id(), true));
-            case WRONG_BYTES -> member.misreads(true);
-            case OLD_BUILD -> {} // since its start
-        }
+        failure.fault().inject(member, plan.bytesPerSecond());
     }
 
     private void recover() {

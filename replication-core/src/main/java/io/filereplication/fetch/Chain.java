@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.Predicate;
+import java.util.stream.LongStream;
 
 /**
  * The order in which a new file passes through the members, so that its origin sends it only once.
@@ -26,7 +27,8 @@ import java.util.function.Predicate;
  *                            +--> n5
  * </pre>
  *
- * <p>Small files take the chain in batches. A few small files come straight from their origin, because a hop would only delay them.
+ * <p>Small files take the chain in batches. Those of a hold request come from their origin up to {@link #DIRECT_BYTES}. Up
+ * to {@link #BATCH_BYTES}, the {@link HoldRouter} decides.
  *
  * <p>A relay that fails is passed over at once, and a slow one when it has lost one of the {@link Races}.
  *
@@ -56,6 +58,10 @@ public final class Chain {
     static final long TINY_BYTES = 8 << 10;
     /** Small files are collected in one fetch until they have this many bytes. A larger fetch would take longer over each hop. */
     public static final long BATCH_BYTES = 2 * CHUNK;
+    /** A writer combines puts up to this size, so that two such batches fit into one fetch. */
+    public static final long COMBINED_BYTES = BATCH_BYTES / 2;
+    /** A hop would delay this many bytes more than their further copies on the origin's link do. */
+    private static final long DIRECT_BYTES = 128 << 10;
 
     /** How long a slow relay is skipped the first time. The time doubles whenever the relay is found slow again. */
     private static final long FIRST_PAUSE = 4 * SECOND;
@@ -109,6 +115,11 @@ public final class Chain {
     /** Returns true if members relay a file, or a batch of small files, of this size. */
     public static boolean isRelayed(long sizeBytes) {
         return sizeBytes > Fetcher.SMALL_FILE_BYTES;
+    }
+
+    /** Returns true if small files of these sizes together keep a link busy for longer than a hop takes. */
+    public static boolean occupiesLink(LongStream sizes) {
+        return sizes.filter(size -> size > TINY_BYTES).sum() > DIRECT_BYTES;
     }
 
     /** Records that a batch of small files of {@code origin} is on its way along the chain. */

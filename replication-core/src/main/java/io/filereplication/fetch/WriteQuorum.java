@@ -707,17 +707,30 @@ public final class WriteQuorum {
                         >= Protocol.MAX_RESPONSE_BYTES;
     }
 
+    /**
+     * Takes the requests of the next message. Single puts share a message only up to {@link Chain#BATCH_BYTES}, because
+     * a member fetches more than that in the background, where a failing relay delays the files for seconds.
+     */
     private synchronized List<HoldRequest> take(RequestQueue queue) {
         List<HoldRequest> taken = new ArrayList<>();
         long bytes = 0;
+        long smallBytes = 0;
         while (!queue.waiting.isEmpty()
                 && taken.size() < Protocol.MAX_HELD_FILES
                 && bytes < Protocol.MAX_RESPONSE_BYTES) {
             HoldRequest request = queue.waiting.remove();
-            if (!request.wanted.isOver()) {
-                taken.add(request);
-                bytes += request.wanted.file.sizeBytes();
+            Wanted wanted = request.wanted;
+            if (wanted.isOver()) {
+                continue;
             }
+            long size = wanted.file.sizeBytes();
+            smallBytes += Chain.isRelayed(size) ? 0 : size;
+            if (smallBytes > Chain.BATCH_BYTES && !wanted.need.isBulk && wanted.need != taken.get(0).wanted.need) {
+                queue.waiting.addFirst(request);
+                break;
+            }
+            taken.add(request);
+            bytes += size;
         }
         return taken;
     }

@@ -23,8 +23,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -37,9 +35,8 @@ import org.slf4j.LoggerFactory;
  * until the current round of the manifest is over, which takes a log entry. The bytes of a put are therefore on several disks before the commit. Each file is a {@link Pull}
  * that ends at <em>kept</em>.
  *
- * <p>A few small files come straight from the requester, on the thread of the request. Larger files and batches of small files come along their
- * chain in the background, and the requester polls by repeating its request. So the time of a response does not depend on the amount of data, or on
- * a relay.
+ * <p>A few small files are fetched on the thread of the request, along the route of the {@code HoldRouter}. Larger files and batches of small files come along their
+ * chain in the background, and the requester polls by repeating its request. So the time of a response does not depend on the amount of data.
  *
  * <p>A hold counts for a put only if its hash began after the first request of that put. A put that arrives during the hold of an equal put
  * therefore needs one more hold, which it shares with the other late puts.
@@ -54,7 +51,7 @@ final class HoldRequests {
 
     private static final int MAX_REMEMBERED = 4 * Pulls.MAX_HOLDS;
     /**
-     * How long a response may wait for a batch of small files, or the last chunks of an upload, to arrive. On a fast
+     * How long a response may wait for a batch of small files, or a large file, to arrive. On a fast
      * link, the requester then need not poll.
      */
     private static final Duration MAX_WAIT = Duration.ofMillis(500);
@@ -72,12 +69,6 @@ final class HoldRequests {
      * requests. Without this map, its hash would be lost, and a file that fails would always seem to wait for its first turn.
      */
     private final Map<Put, Wait> waits = new LinkedHashMap<>(16, 0.75f, true);
-
-    /**
-     * The requesters that have a request waiting for the end of an upload. Only one request of each may wait, because
-     * two would block both messages that the requester has for its small puts.
-     */
-    private final Set<NodeId> awaitingUpload = ConcurrentHashMap.newKeySet();
 
     /** Identifies a put; see {@link FileToHold#putAt}. */
     private record Put(FilePath path, Sha256 sha256, long sizeBytes, NodeId origin, Instant at) {
@@ -125,9 +116,6 @@ final class HoldRequests {
         @Nullable
         HoldAnswer response;
 
-        /** True if this request has begun the hold of a forwarded upload, which lacks only its last chunks. */
-        boolean endsUpload;
-
         Item(NodeId requester, FileToHold file, long nowNanos) {
             entry = new FileEntry(
                     file.path(),
@@ -165,7 +153,7 @@ final class HoldRequests {
     }
 
     /** Returns a response for each file, in order. On the thread of the request; blocks on the network and the disk. */
-    List<HoldAnswer> respond(NodeId requester, List<FileToHold> files) {
+    List<HoldAnswer> respond(NodeId requester, List<FileToHold> files, boolean awaitsLargeFiles) {
         List<Item> items = files.stream()
                 .map(file -> new Item(requester, file, parts.nanoTime()))
                 .toList();
@@ -186,17 +174,13 @@ final class HoldRequests {
             promise(items.stream().filter(item -> item.file.mayTrust()).toList(), Evidence.REGISTERED_OR_PROMISED);
             promise(verified, Evidence.VERIFIED_FOR_PUT);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
-            Pulls.Started direct = missing.isEmpty() ? null : owner.call(() -> begin(missing));
-            if (direct != null) {
-                pulls.run(direct); // these files should not wait for a batch in the same request
-            } else if (items.size() == 1 && items.get(0).endsUpload && awaitingUpload.add(requester)) {
-                try {
-                    await(items);
-                } finally {
-                    awaitingUpload.remove(requester);
-                }
+            Pulls.Started inRequest = missing.isEmpty() ? null : owner.call(() -> begin(missing));
+            if (inRequest != null) {
+                pulls.run(inRequest); // these files should not wait for a batch in the same request
             } else {
-                await(items.stream().filter(Item::isSmall).toList());
+                await(items.stream()
+                        .filter(item -> awaitsLargeFiles || item.isSmall())
+                        .toList());
             }
         });
         return owner.call(() -> items.stream().map(this::response).toList()).stream()
@@ -260,11 +244,12 @@ final class HoldRequests {
      * thread to run, otherwise null. Runs on the owner.
      */
     private Pulls.@Nullable Started begin(List<Item> missing) {
-        boolean isBatch = Chain.isRelayed(missing.stream()
+        long smallBytes = missing.stream()
                 .filter(Item::isSmall)
                 .mapToLong(item -> item.entry.sizeBytes())
-                .sum());
-        List<Hold> direct = new ArrayList<>();
+                .sum();
+        boolean isBatch = smallBytes > Chain.BATCH_BYTES;
+        List<Hold> inRequest = new ArrayList<>();
         pulls.makeRoomForHolds(missing.size());
         for (Item item : missing) {
             Hold hold = pulls.hold(item.entry);
@@ -273,12 +258,11 @@ final class HoldRequests {
                 continue;
             }
             item.await(hold, parts.nanoTime());
-            item.endsUpload = pulls.prefetches.has(item.entry);
             if (item.isSmall() && !isBatch && !hold.isRunning) {
-                direct.add(hold);
+                inRequest.add(hold);
             }
         }
-        return direct.isEmpty() ? null : pulls.takeAtOnce(direct);
+        return inRequest.isEmpty() ? null : pulls.takeAtOnce(inRequest);
     }
 
     private void await(List<Item> items) throws InterruptedException {
@@ -295,7 +279,7 @@ final class HoldRequests {
         Hold hold = item.hold;
         Hold failed = item.failed;
         Hold.Outcome outcome = hold == null || hold != item.wait.hold ? null : hold.outcome();
-        HoldAnswer last = item.response != null || outcome == null ? item.response : lastResponse(outcome);
+        HoldAnswer last = item.response != null || outcome == null ? item.response : lastResponse(item, outcome);
         if (last != null) {
             waits.remove(item.put, item.wait); // a result is reported once
             return () -> last;
@@ -314,15 +298,21 @@ final class HoldRequests {
         return () -> HoldAnswer.queued(parts.counters().pulledBytes());
     }
 
-    /** The response for a hold that has ended during this request. */
-    private HoldAnswer lastResponse(Hold.Outcome outcome) {
+    /**
+     * The response for a hold that has ended during this request. Returns null if the fetch of a large file has failed,
+     * because the requester judges such a file by its progress over all attempts.
+     */
+    private @Nullable HoldAnswer lastResponse(Item item, Hold.Outcome outcome) {
         if (outcome.verdict() == Verdict.KEPT) {
             return Objects.requireNonNullElse(outcome.promise(), HoldAnswer.BUSY);
         }
         if (outcome.verdict() == null) {
             return HoldAnswer.queued(parts.counters().pulledBytes());
         }
-        return outcome.verdict() == Verdict.NO_ROOM ? HoldAnswer.NO_ROOM : HoldAnswer.BUSY;
+        if (outcome.verdict() == Verdict.NO_ROOM) {
+            return HoldAnswer.NO_ROOM;
+        }
+        return item.isSmall() ? HoldAnswer.BUSY : null;
     }
 
     /** The bytes of the file that were hashed or received. */

@@ -155,11 +155,6 @@ final class Prefetches {
         prefetch.isEnded = true;
     }
 
-    /** Returns true if the pull of {@code entry} would continue a prefetch. On the owner. */
-    boolean has(FileEntry entry) {
-        return current.containsKey(new Key(entry));
-    }
-
     private @Nullable Prefetch take(FileEntry entry) {
         Prefetch prefetch = current.get(new Key(entry));
         if (prefetch != null) {

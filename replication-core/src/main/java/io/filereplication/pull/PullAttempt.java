@@ -11,12 +11,15 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.HoldRouter;
 import io.filereplication.fetch.Races;
 import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Routes;
 import io.filereplication.fetch.Stripes;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.store.PullStore;
+import io.filereplication.time.Backoff;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashSet;
@@ -26,6 +29,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
+import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -43,6 +48,8 @@ import org.slf4j.LoggerFactory;
  */
 final class PullAttempt {
     private static final Logger LOG = LoggerFactory.getLogger(PullAttempt.class);
+    /** The pauses between the requests to a relay that has not started to receive the file. */
+    private static final Backoff RELAY_POLL = new Backoff(Duration.ofMillis(2), Duration.ofMillis(50));
 
     private final PullParts parts;
     private final Fetcher fetcher;
@@ -53,6 +60,8 @@ final class PullAttempt {
     private List<NodeId> peers;
     /** Null unless the file comes along its chain. */
     private final @Nullable Relaying relaying;
+    /** Replaces {@link #relaying} for the few small files of a hold request. The attempts of the request share it. */
+    private final HoldRouter.@Nullable Route holdRoute;
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
@@ -64,6 +73,8 @@ final class PullAttempt {
     private int peerIndex;
     /** True if the last request went to a relay that has not started to receive the file. */
     private boolean awaitsRelay;
+
+    private Duration relayPause = Duration.ZERO;
 
     private @Nullable ResumableFile file;
     private @Nullable Arrival arrival;
@@ -81,6 +92,21 @@ final class PullAttempt {
      * @param isRelayed true if the file, or its batch, comes along the {@link Chain}
      */
     PullAttempt(PullParts parts, Job.Item item, List<NodeId> candidates, boolean isRelayed) {
+        this(parts, item, candidates, isRelayed, null);
+    }
+
+    /** Creates an attempt for one of the files of {@code holdRoute}. */
+    PullAttempt(PullParts parts, Job.Item item, HoldRouter.Route holdRoute) {
+        this(parts, item, holdRoute.peers(), false, holdRoute);
+    }
+
+    private PullAttempt(
+            PullParts parts,
+            Job.Item item,
+            List<NodeId> candidates,
+            boolean isRelayed,
+            HoldRouter.@Nullable Route holdRoute) {
+        this.holdRoute = holdRoute;
         this.parts = parts;
         this.fetcher = parts.peers().fetcher();
         this.routes = parts.peers().routes();
@@ -149,8 +175,13 @@ final class PullAttempt {
         }
     }
 
+    /** Returns true if later members of the chain may wait for this node to relay the file. */
+    private boolean isInChain() {
+        return relaying != null || holdRoute != null;
+    }
+
     private void offerToLaterMembers(PartialFile partial) {
-        if (routes != null && relaying != null) {
+        if (routes != null && isInChain()) {
             arrival = partial.relay(peer -> routes.chain().feeds(peer, entry.originNodeId()));
         }
     }
@@ -179,7 +210,7 @@ final class PullAttempt {
             end(Verdict.BUSY, String.valueOf(e.getMessage()));
         } else {
             parts.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
-            if (relaying != null) {
+            if (isInChain()) {
                 parts.files().relayFailed(entry);
             }
             end(Verdict.FAILED, "storage failure");
@@ -244,8 +275,9 @@ final class PullAttempt {
             attempts.get(i).handleOutcome(peer, offsets[i], outcomes.get(i));
         }
         for (PullAttempt attempt : attempts) {
-            if (attempt.awaitsRelay && attempt.relaying != null) {
-                attempt.relaying.pause();
+            if (attempt.awaitsRelay) {
+                attempt.relayPause = RELAY_POLL.after(attempt.relayPause);
+                parts.scheduler().sleep(attempt.relayPause);
                 break;
             }
         }
@@ -266,20 +298,31 @@ final class PullAttempt {
     }
 
     private FetchItem item(NodeId peer, Races.@Nullable Leg leg) {
+        if (holdRoute != null) {
+            return relayedItem(
+                    peer,
+                    bytes -> holdRoute.onReceived(peer, bytes),
+                    () -> holdRoute.isRelay(peer) && holdRoute.isOverdue());
+        }
         if (leg == null) {
             stripes = stripes(peer);
             return file().item(bytes -> count(sender(peer), bytes), this::isStopped)
                     .with(stripes);
         }
+        return relayedItem(peer, leg::received, leg::hasBetterSource);
+    }
+
+    /** Returns an item whose chunks are offered to the later members of the chain. */
+    private FetchItem relayedItem(NodeId peer, LongConsumer onReceived, BooleanSupplier leavesPeer) {
         return file().item(
                         bytes -> {
                             if (arrival != null) {
                                 file().announceTo(arrival);
                             }
-                            leg.received(bytes);
+                            onReceived.accept(bytes);
                             count(peer, bytes);
                         },
-                        () -> isStopped() || leg.hasBetterSource());
+                        () -> isStopped() || leavesPeer.getAsBoolean());
     }
 
     private void count(NodeId sender, long bytes) {
@@ -324,6 +367,12 @@ final class PullAttempt {
             if (relaying != null && !isStopped() && staysInChain(relaying, peer, failure)) {
                 return;
             }
+            if (holdRoute != null
+                    && holdRoute.isRelay(peer)
+                    && !isStopped()
+                    && awaitOrLeaveRelay(holdRoute, why.kind())) {
+                return;
+            }
             switch (why.kind()) {
                 case CANCELLED -> end(Verdict.BUSY, "cancelled during the fetch");
                 case CHECKSUM_MISMATCH -> onChecksumMismatch(sender(peer), String.valueOf(why.getMessage()));
@@ -349,6 +398,21 @@ final class PullAttempt {
         }
         awaitsRelay =
                 kind == FetchException.Kind.FILE_NOT_ON_PEER && failure.receivedBytes() == 0 && chain.awaitsBegin(peer);
+        return awaitsRelay;
+    }
+
+    /** Waits for a relay that lacks the file, and leaves one that is overdue. Returns false for any other failure. */
+    private boolean awaitOrLeaveRelay(HoldRouter.Route route, FetchException.Kind kind) {
+        if (kind != FetchException.Kind.CANCELLED && kind != FetchException.Kind.FILE_NOT_ON_PEER) {
+            return false;
+        }
+        if (route.isOverdue()) {
+            route.onOverdue();
+            parts.counters().add(PullNumber.REROUTED);
+            peerIndex++;
+            return true;
+        }
+        awaitsRelay = kind == FetchException.Kind.FILE_NOT_ON_PEER;
         return awaitsRelay;
     }
 

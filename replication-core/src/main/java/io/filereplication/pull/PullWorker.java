@@ -4,6 +4,7 @@ import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.StorageException;
+import io.filereplication.fetch.HoldRouter;
 import io.filereplication.fetch.Routes;
 import io.filereplication.pull.Job.Item;
 import io.filereplication.pull.Job.Result;
@@ -71,16 +72,16 @@ final class PullWorker {
     /**
      * Runs the job. After an unexpected failure, some items have no result.
      *
-     * @param isDirect true if the files of a hold come straight from the requester, and not along their chain
+     * @param isInRequest true for the few small files that a hold request fetches before it responds
      */
-    void run(Job job, boolean isDirect) throws InterruptedException {
+    void run(Job job, boolean isInRequest) throws InterruptedException {
         if (job.items().isEmpty()) {
             return;
         }
         try {
             switch (job.purpose()) {
                 case FETCH -> fetchRegistered(job.items());
-                case HOLD -> fetchToHold(job.items(), isDirect);
+                case HOLD -> fetchToHold(job.items(), isInRequest);
                 case VERIFY -> report.accept(List.of(verify(job.items().get(0))));
             }
         } catch (RuntimeException e) {
@@ -158,22 +159,33 @@ final class PullWorker {
      * Fetches the files of a hold request, unless a hash finds an intact copy on this node. Without the hash, a put
      * could be acknowledged on the strength of a damaged copy.
      */
-    private void fetchToHold(List<Item> items, boolean isDirect) throws InterruptedException {
+    private void fetchToHold(List<Item> items, boolean isInRequest) throws InterruptedException {
+        FileEntry first = items.get(0).entry();
+        if (routes != null && !isInRequest && PullQueue.isSmall(first)) {
+            routes.chain().relaysBatch(first.originNodeId());
+        }
         List<Result> intact = new ArrayList<>();
-        List<PullAttempt> attempts = new ArrayList<>();
+        List<Item> missing = new ArrayList<>();
         for (Item item : items) {
-            NodeId requester = item.entry().originNodeId();
-            if (routes != null && !isDirect && attempts.isEmpty() && PullQueue.isSmall(item.entry())) {
-                routes.chain().relaysBatch(requester);
-            }
             if (hashAndPromise(item) != HashedCopy.NONE) {
                 intact.add(new Result(item, Verdict.KEPT, "an intact copy is here"));
             } else {
-                attempts.add(new PullAttempt(parts, item, List.of(requester), !isDirect));
+                missing.add(item);
             }
         }
         report(promiseRequested(intact));
-        fetch(attempts, false);
+        fetch(attemptsToHold(missing, isInRequest), false);
+    }
+
+    private List<PullAttempt> attemptsToHold(List<Item> items, boolean isInRequest) {
+        HoldRouter.Route route = routes != null && isInRequest
+                ? routes.holds().route(items.stream().map(Item::entry).toList())
+                : null;
+        return items.stream()
+                .map(item -> route != null
+                        ? new PullAttempt(parts, item, route)
+                        : new PullAttempt(parts, item, List.of(item.entry().originNodeId()), !isInRequest))
+                .toList();
     }
 
     private HashedCopy hashAndPromise(Item item) {

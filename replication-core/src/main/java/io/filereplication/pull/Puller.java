@@ -549,7 +549,13 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      */
     @Internal
     public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) {
-        return holds.respond(requester, files);
+        return hold(requester, files, false);
+    }
+
+    /** Like {@link #hold(NodeId, List)}. With {@code awaitsLargeFiles}, waits up to half a second for larger files. */
+    @Internal
+    public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files, boolean awaitsLargeFiles) {
+        return holds.respond(requester, files, awaitsLargeFiles);
     }
 
     /** Fetches and keeps these versions until the result is closed. {@code entries} are in path order. Never blocks. */

@@ -5,7 +5,6 @@ import io.filereplication.NodeId;
 import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.Races;
 import io.filereplication.fetch.Routes;
-import io.filereplication.time.Backoff;
 import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.util.List;
@@ -15,13 +14,11 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Tracks which relay an attempt fetches from. Carries out the decisions of {@link Chain} and {@link Races}: waits for a relay to begin, and probes
- * other members on a second worker while the attempt fetches. The attempts of a batch share one {@link Review} and one pause.
+ * other members on a second worker while the attempt fetches. The attempts of a batch share one {@link Review}.
  *
  * <p>Used by the thread of the attempt.
  */
 final class Relaying {
-    private static final Backoff POLL = new Backoff(Duration.ofMillis(2), Duration.ofMillis(50));
-
     private final Routes routes;
     private final Scheduler scheduler;
     private final Owner owner;
@@ -36,7 +33,6 @@ final class Relaying {
      */
     private @Nullable Long firstMissingNanos;
 
-    private Duration pause = Duration.ZERO;
     private Races.@Nullable Leg leg;
     private int legs;
 
@@ -87,12 +83,6 @@ final class Relaying {
             return false;
         }
         return true;
-    }
-
-    /** Sleeps before the next request to a relay that has not started to receive the file. */
-    void pause() throws InterruptedException {
-        pause = POLL.after(pause);
-        scheduler.sleep(pause);
     }
 
     /** Begins to review a fetch from {@code source} that ends with the file {@code last}. Close the result when the fetch has ended. */

@@ -265,7 +265,7 @@ public final class FileServer implements AutoCloseable {
         NodeId peer = request.client();
         try (Permits.Permit permit = capacity.holds.enter(peer)) {
             if (permit != null) {
-                List<HoldAnswer> responses = holds.hold(peer, request.filesToHold());
+                List<HoldAnswer> responses = holdFiles(holds, peer, request.filesToHold());
                 sendWatched(request.response().held(responses), ServeConfig.STALL_TIMEOUT, out);
                 return true;
             }
@@ -274,6 +274,15 @@ public final class FileServer implements AutoCloseable {
             throw new InterruptedIOException("Interrupted while files were fetched for " + peer);
         }
         return rejectAll(request, RefusalCode.BUSY, out);
+    }
+
+    private List<HoldAnswer> holdFiles(Holder holds, NodeId peer, List<FileToHold> files) throws InterruptedException {
+        boolean isOneLargeFile = files.size() == 1
+                && !files.get(0).isUpload()
+                && files.get(0).sizeBytes() > Protocol.SMALL_RESPONSE_BYTES;
+        try (Permits.Permit waiting = isOneLargeFile ? capacity.waitingHolds.enter(peer) : null) {
+            return holds.hold(peer, files, waiting != null);
+        }
     }
 
     private boolean offer(ProvenRequest request, List<SnapshotOffer> offers, WatchedChannel out) throws IOException {
@@ -392,8 +401,10 @@ public final class FileServer implements AutoCloseable {
          * Promises to hold these files. Fetches missing small files from {@code requester} first, and larger ones in the
          * background. Blocks on the network and the disk.
          *
+         * @param awaitsLargeFiles true if the response should wait a moment for the larger files too
          * @return a result for each file, in order
          */
-        List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) throws InterruptedException;
+        List<HoldAnswer> hold(NodeId requester, List<FileToHold> files, boolean awaitsLargeFiles)
+                throws InterruptedException;
     }
 }

@@ -64,6 +64,11 @@ public final class ServeCapacity {
      * files.
      */
     final Permits holds = new Permits(MAX_HOLDS, MAX_HOLDS_PER_PEER);
+    /**
+     * Permits for the hold requests that wait for a large file. Each member has only one for all groups, so that its
+     * small puts keep the other {@link #holds}.
+     */
+    final Permits waitingHolds = new Permits(MAX_HOLDS / 3, 1);
     /** Permits for responses to hellos that opened a session. */
     final Semaphore helloAnswers = new Semaphore(MAX_UNPROVEN_ANSWERS);
     /**

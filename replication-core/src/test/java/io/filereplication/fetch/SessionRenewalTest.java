@@ -294,7 +294,7 @@ class SessionRenewalTest extends FetchFixture {
                 peer.files,
                 () -> peer.members,
                 bad -> true,
-                (requester, files) -> List.of(),
+                (requester, files, awaitsLargeFiles) -> List.of(),
                 peer.capacity,
                 new Random(5))) {
             network.connect(PEER, server::serve);

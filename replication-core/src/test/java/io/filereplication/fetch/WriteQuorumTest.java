@@ -113,6 +113,26 @@ class WriteQuorumTest {
     }
 
     @Test
+    void singlePutsShareAMessageUpToTwoMibButOneChangeIsNotSplit() {
+        voters.remove(C);
+        holdsForRound(B, manifest.round());
+        Need change = need(MIB, 0, false);
+        List<Need> puts = new ArrayList<>();
+        for (int i = 0; i < 6; i++) {
+            puts.add(need(MIB, 0, false));
+            change.add(file(MIB), true);
+        }
+
+        var unused = quorum.hold(puts);
+        time.runAll();
+        assertThat(requestedMembers).hasSize(3);
+
+        var unusedToo = quorum.hold(List.of(change));
+        time.runAll();
+        assertThat(requestedMembers).hasSize(4);
+    }
+
+    @Test
     void afterAChangeOfVotersAWaitingPutCountsOnlyTheNewVoters() {
         NodeId d = NodeId.of("d");
         NodeId e = NodeId.of("e");

@@ -76,7 +76,7 @@ public final class ServingNode {
     }
 
     /** Answers that this node holds all requested files. */
-    public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files) {
+    public List<HoldAnswer> hold(NodeId requester, List<FileToHold> files, boolean awaitsLargeFiles) {
         held.addAll(files);
         return files.stream()
                 .map(file -> HoldAnswer.held(manifest.round(), file.sizeBytes()))

@@ -125,10 +125,21 @@ class HoldRequestsTest {
     }
 
     @Test
+    void aRequestThatWaitsForALargeFileReportsAFailedFetchAsStartedAndASuccessfulOneAsHeld() {
+        List<FileToHold> large = List.of(file(LARGE));
+        assertThat(node.puller.hold(A, large, true)).containsExactly(HoldAnswer.fetching(0));
+
+        node.fetcher.has(A, LARGE);
+        assertThat(node.puller.hold(A, large, true))
+                .extracting(HoldAnswer::state)
+                .containsExactly(State.HELD);
+    }
+
+    @Test
     void aHoldRequestForABatchReportsAFullDisk() {
         try (OneNode full = new OneNode(settings -> settings, new MemoryDisk(8 << 20)).started()) {
             full.files.fill();
-            assertThat(full.puller.hold(A, batch(full, 2))).containsOnly(HoldAnswer.NO_ROOM);
+            assertThat(full.puller.hold(A, batch(full, 3))).containsOnly(HoldAnswer.NO_ROOM);
         }
     }
 

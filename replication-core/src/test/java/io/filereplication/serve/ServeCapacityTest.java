@@ -2,7 +2,9 @@ package io.filereplication.serve;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
+import io.filereplication.FileToHold;
 import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.loopback.SampleFiles;
@@ -118,6 +120,33 @@ class ServeCapacityTest {
             assertThat(second.stats().bytes()).isEqualTo(2 * MIB);
             assertThat(second.stats().transfers()).isZero();
         }
+    }
+
+    @Test
+    void aHoldRequestWaitsForALargeFileOnlyIfNoOtherGroupWaitsForThatMember() throws Exception {
+        List<FileToHold> toHold =
+                List.of(new FileToHold(large.path(), large.sha256(), large.sizeBytes(), Attributes.NONE));
+        List<Boolean> waits = new ArrayList<>();
+        FileServer.Holder holder = (requester, files, awaitsLargeFiles) -> {
+            waits.add(awaitsLargeFiles);
+            return node.hold(requester, files, awaitsLargeFiles);
+        };
+        try (FileServer server = new FileServer(
+                        ServingNode.credentials(SERVER),
+                        node.manifest,
+                        node.files.files(),
+                        () -> node.members,
+                        node.reverified::add,
+                        holder,
+                        node.capacity,
+                        random);
+                Permits.Permit ofAnotherGroup = node.capacity.waitingHolds.enter(CLIENT)) {
+            for (NodeId member : List.of(CLIENT, OTHER, OTHER)) {
+                server.serve(connect(server, member).hold(toHold).message(), response -> {});
+            }
+        }
+
+        assertThat(waits).containsExactly(false, true, true);
     }
 
     @Test

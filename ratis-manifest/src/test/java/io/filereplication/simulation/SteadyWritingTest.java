@@ -1,0 +1,66 @@
+package io.filereplication.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.simulation.SteadyWriting.Failure;
+import io.filereplication.simulation.SteadyWriting.Load;
+import io.filereplication.simulation.SteadyWriting.Outcome;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/** Puts of up to 1 MiB behind links. All times are virtual. docs/internals/campaigns.md has the command for more seeds. */
+@Tag("slow")
+final class SteadyWritingTest {
+    private static final List<RelayFault> FAULTS = List.of(
+            RelayFault.SLOW,
+            RelayFault.FROZEN,
+            RelayFault.DEAD,
+            RelayFault.CUT_OFF,
+            RelayFault.PAUSED,
+            RelayFault.FULL,
+            RelayFault.READ_ONLY);
+
+    @BeforeAll
+    static void hearErrors() {
+        Simulation.prepare();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3, 256, 1", "3, 256, 8", "3, 1024, 1", "3, 1024, 4", "5, 256, 1", "5, 256, 8", "5, 1024, 4"})
+    void aWriterAmongHealthyMembersSendsLittleMoreThanOneCopy(int voters, int kib, int writers) {
+        Outcome outcome = SteadyWriting.run(1, new Load(voters, kib, writers), 60 + 10 * writers, true, null);
+
+        assertThat(outcome.copies()).isBetween(1.0, 1.2);
+    }
+
+    static LongStream seeds() {
+        long first = Long.getLong("steady.first", 0);
+        return LongStream.range(first, first + Long.getLong("steady.seeds", 2L * FAULTS.size()));
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void aFailingMemberDelaysPutsLittleMoreThanInAGroupWithoutRelays(long seed) {
+        SplittableRandom random = new SplittableRandom(seed);
+        Load load = new Load(random.nextBoolean() ? 3 : 5, 256 << random.nextInt(3), random.nextBoolean() ? 1 : 4);
+        int member = random.nextBoolean() ? 2 : random.nextInt(3, load.voters() + 1);
+        Failure failure = new Failure(FAULTS.get(Math.floorMod(seed, FAULTS.size())), member, random.nextInt(3) * 6);
+        int puts = 24 + 6 * load.writers();
+
+        Outcome direct = SteadyWriting.run(seed, load, puts, false, failure);
+        Outcome relayed = SteadyWriting.run(seed, load, puts, true, failure);
+
+        assertThat(relayed.medianSeconds())
+                .as("median of %s with %s", load, failure)
+                .isLessThan(1.1 * direct.medianSeconds());
+        assertThat(relayed.maxSeconds())
+                .as("maximum of %s with %s", load, failure)
+                .isLessThan(direct.maxSeconds() + 1);
+    }
+}
