@@ -1,6 +1,6 @@
 package io.filereplication.write;
 
-import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.fetch.WriteQuorum.Need;
 import io.filereplication.manifest.Change;
@@ -15,10 +15,11 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Takes the small changes of this node through their steps together, one batch at a time. A batch shares a hold request for each voter, a
+ * Takes the small changes of this node through their steps together, in batches. A batch shares a hold request for each voter, a
  * poll, the fsync of a directory, a log entry and a switch, which cost more than its files.
  *
- * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. Nobody waits after a batch of one caller. Changes that are not
+ * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. If its bytes are enough to occupy the link, it begins
+ * as soon as the members have fetched this one, so that the link is not idle during the commit. Nobody waits after a batch of one caller. Changes that are not
  * ready with their batch continue alone, so a full disk or a filter delays nobody else. A silent voter that all changes of a batch need delays
  * the next batch up to its timeout.
  *
@@ -43,6 +44,9 @@ final class Combiner {
     /** The outcomes of the changes that wait in the writer for the log entry of a batch. */
     private final List<CompletableFuture<?>> deferred = new ArrayList<>();
 
+    /** The number of batches whose files the members are fetching. */
+    private int fetching;
+
     private long timeoutNanos = MIN_TIMEOUT.toNanos();
 
     private static final class Batch {
@@ -58,6 +62,17 @@ final class Combiner {
         Batch(int awaited) {
             this.awaited = awaited;
         }
+
+        /** Returns true if another change of the average size would not fit. */
+        boolean isFull() {
+            return !commits.isEmpty() && bytes + bytes / commits.size() > Chain.COMBINED_BYTES;
+        }
+
+        boolean occupiesLink() {
+            return Chain.occupiesLink(commits.stream()
+                    .flatMap(commit -> commit.change().puts().stream())
+                    .mapToLong(Change.Put::sizeBytes));
+        }
     }
 
     /** {@code barrier} polls the voters. The workers of {@code scheduler} may block. */
@@ -70,7 +85,7 @@ final class Combiner {
 
     /** Returns true if a member fetches this much within one request. More would gain nothing from waiting. */
     private static boolean fits(int operations, long bytes) {
-        return operations <= Protocol.MAX_HELD_FILES && bytes <= Fetcher.SMALL_FILE_BYTES;
+        return operations <= Protocol.MAX_HELD_FILES && bytes <= Chain.COMBINED_BYTES;
     }
 
     /** Commits a change. Blocks while its bytes are synced, and while the writer has no capacity for a change that needs no other member. */
@@ -115,20 +130,18 @@ final class Combiner {
         return beginIfDue();
     }
 
-    private void defer(CompletableFuture<?> outcome) {
-        Run run;
-        synchronized (this) {
-            deferred.add(outcome);
-            run = beginIfDue();
-        }
-        if (run != null) {
-            scheduler.executeSoon(() -> hold(run));
-        }
+    private synchronized void defer(CompletableFuture<?> outcome) {
+        deferred.add(outcome);
+        beginOnWorkerIfDue();
     }
 
     /** Lets {@code batch} begin as soon as this many changes wait. Does nothing if it has begun. */
     private synchronized void await(Batch batch, int changes) {
         batch.awaited = Math.min(batch.awaited, changes);
+        beginOnWorkerIfDue();
+    }
+
+    private void beginOnWorkerIfDue() {
         Run run = beginIfDue();
         if (run != null) {
             scheduler.executeSoon(() -> hold(run));
@@ -144,7 +157,8 @@ final class Combiner {
             Batch batch, Batch following, long begunNanos, CompletableFuture<Void> late, Cancellable timer) {}
 
     private @Nullable Run beginIfDue() {
-        if (waiting() < next.awaited) {
+        boolean fillsIdleLink = fetching == 0 && next.occupiesLink();
+        if (waiting() < next.awaited && !next.isFull() && !fillsIdleLink) {
             return null;
         }
         if (next.commits.isEmpty()) {
@@ -162,6 +176,7 @@ final class Combiner {
         });
         Run run = new Run(next, following, scheduler.nanoTime(), late, timer);
         next = following;
+        fetching++;
         return run;
     }
 
@@ -209,6 +224,8 @@ final class Combiner {
             deferred.clear();
             // Counted now, because a caller can return before the end of its batch.
             callers = outcomes.size() > 1 ? waiting() + outcomes.size() : 1;
+            fetching--;
+            beginOnWorkerIfDue();
         }
         writer.flush();
         var unused = all(outcomes).whenComplete((all, failure) -> end(run, callers));

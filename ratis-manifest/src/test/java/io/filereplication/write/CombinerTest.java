@@ -142,6 +142,31 @@ final class CombinerTest {
     }
 
     @Test
+    void aFullBatchBeginsWhileTheMembersStillFetchTheLastOne() {
+        List<Integer> requests = new ArrayList<>();
+        together(() -> {
+            var unused = commit(add(node.files.change(), "full", "x".repeat(600 << 10)));
+            requests.addAll(node.requests);
+        });
+
+        assertThat(requests).containsExactly(1, 1);
+    }
+
+    @Test
+    void onlyABatchThatOccupiesTheLinkBeginsWhileTheLastOneCommits() {
+        List<Integer> requestCounts = new ArrayList<>();
+        node.log.meanwhile = () -> {
+            for (String path : List.of("a", "b")) {
+                var unused = commit(add(node.files.change(), path, path.repeat(100 << 10)));
+                requestCounts.add(node.requests.size());
+            }
+        };
+
+        assertThat(commit(change("first"))).isCompleted();
+        assertThat(requestCounts).containsExactly(1, 2);
+    }
+
+    @Test
     void aLoneCallerNeverWaits() {
         for (int i = 0; i < 3; i++) {
             node.whileHolding = () -> node.time.advance(Duration.ofMillis(20));
