@@ -54,30 +54,22 @@ final class LocalFileChange extends ChangeDraft {
     @Override
     public FileChange put(FilePath path, Path source, Attributes attributes) throws IOException, StorageException {
         try (FileChannel channel = FileChannel.open(source, StandardOpenOption.READ)) {
-            return add(copyIn(path, PutSource.of(source, channel), null), attributes);
+            return add(copyIn(path, PutSource.of(source, channel), attributes), attributes);
         }
     }
 
     @Override
     public FileChange put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException {
-        PutSource bytes = PutSource.of(path, source);
-        return add(copyIn(path, bytes, bytes.sizeHint() == 0 ? attributes : null), attributes);
+        return add(copyIn(path, PutSource.of(path, source), attributes), attributes);
     }
 
-    /**
-     * Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it.
-     *
-     * @param ofStream the attributes if the source is a stream, which the voters prefetch; null for a file, which is copied faster than it is sent
-     */
-    private PendingFile copyIn(FilePath path, PutSource source, @Nullable Attributes ofStream)
+    /** Copies {@code source} to this node's disk. The caller adds the result to the change, or closes it. */
+    private PendingFile copyIn(FilePath path, PutSource source, Attributes attributes)
             throws IOException, StorageException {
         requireNew(path);
         beforeNextFile();
-        try (PutFile file = beginPut(path, source.sizeHint())) {
-            if (ofStream != null) {
-                node.forwarder().forward(file, path, ofStream, commit::isReleased);
-            }
+        try (PutFile file = beginPut(path, source.sizeHint(), attributes)) {
             // On the heap, because only a collection would free a direct buffer. A short stream needs no large one.
             ByteBuffer buffer = ByteBuffer.allocate(MIN_COPY_BYTES);
             long copied = 0;
@@ -100,10 +92,7 @@ final class LocalFileChange extends ChangeDraft {
 
     @Override
     protected NewFile beginFile(FilePath path, long sizeHint) throws StorageException {
-        PutFile file = beginPut(path, Math.max(0, sizeHint));
-        if (sizeHint <= 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
-            node.forwarder().forward(file, path, Attributes.NONE, commit::isReleased);
-        }
+        PutFile file = beginPut(path, Math.max(0, sizeHint), Attributes.NONE);
         return new NewFile() {
             @Override
             public void write(ByteBuffer bytes) throws StorageException {
@@ -125,9 +114,14 @@ final class LocalFileChange extends ChangeDraft {
         };
     }
 
-    private PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
+    /** Creates the file of a put. If it may be large, the voters prefetch it while it is written. */
+    private PutFile beginPut(FilePath path, long sizeHint, Attributes knownAttributes) throws StorageException {
         try {
-            return node.files().beginPut(path, sizeHint);
+            PutFile file = node.files().beginPut(path, sizeHint);
+            if (sizeHint == 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
+                node.forwarder().forward(file, path, knownAttributes, commit::isReleased);
+            }
+            return file;
         } catch (StorageException e) {
             throw node.health().diskFailed(e);
         }
@@ -212,7 +206,8 @@ final class LocalFileChange extends ChangeDraft {
 
     @Override
     public FileChange restore(FileEntry entry, ReadableByteChannel copy) throws IOException, StorageException {
-        PendingFile file = copyIn(entry.path(), new PutSource(copy, entry.sizeBytes(), copied -> {}), null);
+        PendingFile file =
+                copyIn(entry.path(), new PutSource(copy, entry.sizeBytes(), copied -> {}), entry.attributes());
         if (!file.sha256().equals(entry.sha256())) {
             open.remove(file);
             file.close();

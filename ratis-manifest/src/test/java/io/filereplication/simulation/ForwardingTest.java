@@ -61,7 +61,7 @@ final class ForwardingTest {
     private Kernel kernel;
     private World world;
 
-    private record Response(HoldAnswer.State state, long tookNanos) {}
+    private record Response(HoldAnswer.State state, long startNanos, long endNanos) {}
 
     @BeforeAll
     static void hearErrors() {
@@ -109,7 +109,7 @@ final class ForwardingTest {
 
     /** Two waiting responses would occupy both requests that the origin has for its small puts. */
     @Test
-    void onlyOneResponseWaitsForUploadsThatEndTogether() {
+    void onlyOneResponseAtATimeWaitsForUploadsThatEndTogether() {
         run(3, () -> {
             FilePath other = FilePath.of("d/other");
             kernel.spawn(node(1).process(), "put", () -> put(other, content(SIZE), sent -> true));
@@ -117,9 +117,34 @@ final class ForwardingTest {
             put(PATH, content(SIZE), sent -> true);
             awaitEverywhere(other);
 
-            assertThat(responses)
-                    .filteredOn(response -> response.tookNanos() > SECOND / 4)
-                    .hasSize(1);
+            List<Response> waiting = responses.stream()
+                    .filter(response -> response.endNanos() - response.startNanos() > SECOND / 4)
+                    .toList();
+            assertThat(waiting).hasSizeGreaterThan(1);
+            for (int i = 1; i < waiting.size(); i++) {
+                assertThat(waiting.get(i).startNanos())
+                        .isGreaterThanOrEqualTo(waiting.get(i - 1).endNanos());
+            }
+        });
+    }
+
+    @Test
+    void aPutFromAFileIsForwardedWhileItIsCopied() {
+        run(3, () -> {
+            byte[] content = content(SIZE);
+            Attributes attributes = Attributes.of(Map.of("from", "file"));
+            Calls calls = life(1).calls();
+            kernel.spawn(node(1).process(), "put", () -> calls.put("put", request -> List.of(calls.api().put(PATH, request.put(PATH, content, attributes), attributes))));
+            // The disk stops for a moment during the copy, because a put that is copied at once is not forwarded.
+            for (int i = 0; i < 1_000 && partials(1).isEmpty(); i++) {
+                pause(10_000);
+            }
+            node(1).condition(SimulatedDisk.Condition.HANGING);
+            pause(SECOND / 2);
+            node(1).condition(SimulatedDisk.Condition.HEALTHY);
+            awaitEverywhere(PATH);
+
+            assertThat(askedForUploads).contains(node(1).id());
         });
     }
 
@@ -520,7 +545,7 @@ final class ForwardingTest {
             long begun = kernel.now();
             List<HoldAnswer> all = response.get();
             if (node.id().equals(node(2).id()) && !files.get(0).isUpload()) {
-                responses.add(new Response(all.get(0).state(), kernel.now() - begun));
+                responses.add(new Response(all.get(0).state(), begun, kernel.now()));
             }
             return all;
         }

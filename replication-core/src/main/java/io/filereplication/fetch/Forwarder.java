@@ -25,7 +25,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Tells the voters how far each upload has grown, so that they prefetch its chunks while the client sends the rest. An <em>upload</em> is a put
- * from a stream, whose digest is not known yet. No put waits for this class or depends on it: {@link WriteQuorum} alone counts the holders.
+ * that is still being copied from its stream or file, so that its digest is not known yet. No put waits for this class or depends on it: {@link WriteQuorum} alone counts the holders.
  *
  * <p>A voter deletes its bytes when the offers end, so they are repeated until the put has an outcome. One request at a time carries all
  * uploads to a voter, which leaves its other permits to the hold requests.

@@ -134,7 +134,7 @@ class ServeCapacityTest {
         try (FileServer server = new FileServer(
                         ServingNode.credentials(SERVER),
                         node.manifest,
-                        node.files.files(),
+                        node.files,
                         () -> node.members,
                         node.reverified::add,
                         holder,
