@@ -134,7 +134,13 @@ final class ForwardingTest {
             byte[] content = content(SIZE);
             Attributes attributes = Attributes.of(Map.of("from", "file"));
             Calls calls = life(1).calls();
-            kernel.spawn(node(1).process(), "put", () -> calls.put("put", request -> List.of(calls.api().put(PATH, request.put(PATH, content, attributes), attributes))));
+            kernel.spawn(
+                    node(1).process(),
+                    "put",
+                    () -> calls.put(
+                            "put",
+                            request -> List.of(
+                                    calls.api().put(PATH, request.put(PATH, content, attributes), attributes))));
             // The disk stops for a moment during the copy, because a put that is copied at once is not forwarded.
             for (int i = 0; i < 1_000 && partials(1).isEmpty(); i++) {
                 pause(10_000);

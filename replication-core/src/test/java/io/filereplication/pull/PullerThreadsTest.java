@@ -243,7 +243,7 @@ class PullerThreadsTest {
 
     private static boolean awaitsTurn(Thread worker) {
         return Stream.of(worker.getStackTrace())
-                .anyMatch(frame -> frame.getMethodName().equals("inTurn"));
+                .anyMatch(frame -> frame.getMethodName().equals("runLockedIf"));
     }
 
     /**
