@@ -141,8 +141,8 @@ sealed interface LogState {
     record Bootstrapping(LocalLog log, Start start, Bootstrap bootstrap, Standing standing) implements LogState {
         @Override
         public LogState next(Facts facts) {
-            // A first entry does not end the WAITING standing, because a sole voter elects itself and writes one
-            // without any RPC that could be rejected.
+            // A WAITING node keeps waiting even if its log gets an entry. The entry does not show that the members have
+            // accepted the node: if it is the only voter, Ratis elects it and appends an entry without any RPC.
             if (!log.isEmpty() && !standing.is(Kind.WAITING)) {
                 return new Open(log, start, bootstrap.afterFirstEntry(), null);
             }

@@ -60,7 +60,10 @@ public final class Chain {
     public static final long BATCH_BYTES = 2 * CHUNK;
     /** A writer combines puts up to this size, so that two such batches fit into one fetch. */
     public static final long COMBINED_BYTES = BATCH_BYTES / 2;
-    /** A hop would delay this many bytes more than their further copies on the origin's link do. */
+    /**
+     * The files of a hold request come directly from their origin up to this total size. For so few bytes, sending a
+     * copy to each member is faster than relaying.
+     */
     private static final long DIRECT_BYTES = 128 << 10;
 
     /** How long a slow relay is skipped the first time. The time doubles whenever the relay is found slow again. */

@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * lock.
  */
 public final class Races {
-    /** The time between two calls of {@link Leg#review}. */
+    /** The time between two <em>reviews</em>, the periodic checks for a faster source; see {@link Leg#review}. */
     public static final Duration REVIEW_INTERVAL = Duration.ofSeconds(1);
 
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
@@ -51,8 +51,9 @@ public final class Races {
      */
     private static final int OTHER_SITE_REVIEWS = 8;
     /**
-     * A relay that has never sent a chunk gets this many reviews without a race. A race halves its rate, and on a slow link the first chunk
-     * would then look like silence, because {@link SilenceLimit} has no measurement yet.
+     * A relay that has never sent a chunk is not raced during this many review intervals. A race halves the relay's
+     * rate, so on a slow link its first chunk would time out, because {@link SilenceLimit} has not adapted to the link
+     * yet.
      */
     private static final int FIRST_CHUNK_REVIEWS = 2;
     /**
@@ -112,7 +113,7 @@ public final class Races {
         @Nullable
         FileEntry sample;
 
-        /** The leg that is currently probing a rival of this source; null if there is none. */
+        /** The fetch that is currently testing if another member is faster than this source; null if there is none. */
         @Nullable
         Leg racer;
 
@@ -173,7 +174,10 @@ public final class Races {
         private boolean hasNearerRelay;
 
         private Stage stage = Stage.IDLE;
-        /** The source and the relays between it and the rival. */
+        /**
+         * The relays to skip if the rival wins the race: the current source, and all relays between the source and the
+         * rival in the chain.
+         */
         private List<NodeId> challenged = List.of();
 
         private long bytesAtRace;
@@ -196,7 +200,10 @@ public final class Races {
             this.begunNanos = ticker.nanoTime();
         }
 
-        /** The time until the first review. Legs that follow each other share their interval, or short ones would never be reviewed. */
+        /**
+         * The time until the first check for a faster source. Consecutive fetches from one source continue the same
+         * interval, because short fetches would otherwise never be checked.
+         */
         public Duration untilFirstReview() {
             return Duration.ofNanos(Math.max(0, reviewNanos + REVIEW_INTERVAL.toNanos() - ticker.nanoTime()));
         }
@@ -360,7 +367,8 @@ public final class Races {
                     }
                     challenged.forEach(Races.this::passOver);
                 } else if (stage == Stage.RACE && hasEnded && rivalBytes > 2 * (link.bytes - bytesAtRace)) {
-                    // The fetch was shorter than the race. The rival led, so the next fetch races again.
+                    // The fetch has ended before the race was decided. The rival was much faster, so the next fetch may
+                    // start another race without a pause.
                     link.nextRace = ticker.nanoTime();
                 } else if (stage == Stage.RACE) {
                     link.sample = null;

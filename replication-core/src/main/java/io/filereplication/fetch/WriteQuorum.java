@@ -110,7 +110,7 @@ public final class WriteQuorum {
     private final boolean isRelaying;
     private final PeerHealth health;
     private final Map<NodeId, Member> members = new HashMap<>();
-    /** The needs that have not ended, the oldest first. */
+    /** The changes that still wait for their quorum, the oldest first. */
     private final Set<Need> open = new LinkedHashSet<>();
     /** The members with which no files can be exchanged, each with the reason. Set by {@link #check}. */
     private Map<NodeId, String> blocked = Map.of();
@@ -158,13 +158,13 @@ public final class WriteQuorum {
     public static final class Need {
         private final int copies;
         private final boolean isBulk;
-        /** False if no write depends on the need. */
+        /** True if a write waits for these copies. */
         private final boolean isPut;
 
         private final CompletableFuture<Long> held = new CompletableFuture<>();
         private final List<Wanted> files = new ArrayList<>();
 
-        /** While this is true, the need waits for silent members without a limit. */
+        /** While this is true, silent members do not time out, because the caller has its own timeout. */
         private BooleanSupplier hasOwnTimeout = () -> false;
 
         // For each member, the latest reason why it does not hold a file. Guarded by the lock of the
@@ -245,7 +245,7 @@ public final class WriteQuorum {
 
         /** The number of holders besides this node. Known when the requests begin. */
         int needed;
-        /** True if the need has begun again with other voters. */
+        /** True if the voters have changed, and the file is being requested again from the new voters. */
         boolean isSuperseded;
 
         Wanted(Need need, FileToHold file, boolean isHere) {
@@ -461,7 +461,10 @@ public final class WriteQuorum {
         return verified;
     }
 
-    /** Begins the need of {@code wanted} again if the voters have changed. Returns true if {@code wanted} is superseded. */
+    /**
+     * Restarts the {@link Need} that contains {@code wanted} if the voters have changed. Returns true if a restart has
+     * made {@code wanted} obsolete.
+     */
     private boolean followVoters(Wanted wanted) {
         Set<NodeId> voters = membership.voters();
         Need need = wanted.need;
@@ -488,9 +491,9 @@ public final class WriteQuorum {
     }
 
     /**
-     * Fails the needs that have timed out. Call this once a second, because a request to a member may hang or wait in its queue. Never blocks.
+     * Fails each {@link Need} whose wait for a quorum has timed out. Call this once a second, because a request to a member may hang or wait in its queue. Never blocks.
      *
-     * @param withoutFiles the members with which no files can be exchanged, each with the reason. A need waits only 10 s for them
+     * @param withoutFiles the members with which no files can be exchanged, each with the reason. They time out after only 10 s
      * @return why the oldest put that makes no progress lacks its quorum; empty if there is no such put
      */
     public Optional<String> check(Map<NodeId, String> withoutFiles) {

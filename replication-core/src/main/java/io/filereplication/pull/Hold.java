@@ -12,7 +12,10 @@ import org.jspecify.annotations.Nullable;
  * object. Only the {@link Owner} uses it, except for the final fields.
  */
 final class Hold {
-    /** A requester repeats its request about once a second, until its put has a quorum or has failed. */
+    /**
+     * The put counts as ended if its request is not repeated for this long. A requester repeats its request about once
+     * a second, until its put has a quorum or has failed.
+     */
     private static final Duration REPEAT_TIMEOUT = Duration.ofSeconds(10);
 
     /** The file, with the origin and the time of the first put that has requested it. */

@@ -92,7 +92,7 @@ record Job(Purpose purpose, List<Item> items) {
      * The result for one item.
      *
      * @param reason for logs and the status
-     * @param startsAt the first peer, with {@link Verdict#OTHER_PEER}
+     * @param startsAt the peer to try first next time, if the verdict is {@link Verdict#OTHER_PEER}; otherwise null
      * @param promise the response to a hold request, if the worker has promised the file
      */
     record Result(

@@ -455,9 +455,10 @@ final class PendingChanges {
     }
 
     /**
-     * Returns the version to {@link #skip} when {@code entry} does not fit on the disk. This is {@code entry} itself if
-     * no other path changes with it. Otherwise it is the file that its group would publish first, or empty if that step
-     * has several paths.
+     * Returns the version that the caller should try to {@link #skip} when {@code entry} does not fit on the disk. This
+     * is {@code entry} itself if no other path changes with it. Otherwise, if the group's next switch publishes a
+     * single file and changes no other path, it is that file. In all other cases the result is empty, and the caller
+     * publishes the files one by one.
      */
     synchronized Optional<FileEntry> toSkipForSpace(FileEntry entry) {
         ChangeGroup group = groups.map.get(entry.path());

@@ -85,12 +85,18 @@ final class Relaying {
         return true;
     }
 
-    /** Begins to review a fetch from {@code source} that ends with the file {@code last}. Close the result when the fetch has ended. */
+    /**
+     * Starts the periodic checks for a faster peer than {@code source}. {@code last} is the last file of the fetch.
+     * Close the result when the fetch has ended.
+     */
     Review review(NodeId source, long position, FileEntry last) {
         return new Review(routes.races().begin(entry, last, source, position, legs));
     }
 
-    /** Records that the attempt takes part in the fetch of {@code review}. */
+    /**
+     * Makes {@link #hasBetterSource} report the result of {@code review}, which all files of one fetch share. Returns
+     * the object to which the caller reports the received bytes.
+     */
     Races.Leg join(Review review) {
         leg = review.leg;
         return review.leg;

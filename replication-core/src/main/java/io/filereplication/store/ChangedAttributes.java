@@ -66,8 +66,8 @@ final class ChangedAttributes {
             return;
         }
         try {
-            // Do not advance the journal's applied index, because this record does not cover the other log entries
-            // since then.
+            // Keep the journal's applied index unchanged. This record has only attributes, so the journal may still
+            // lack the puts and deletes that were applied after that index.
             JournalRecord record = JournalRecord.ofSwitch(parts.now(), journal.appliedIndex(), files, List.of());
             journal.write(record);
             journal.apply(record);

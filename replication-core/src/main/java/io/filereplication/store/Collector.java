@@ -359,7 +359,7 @@ final class Collector {
     private List<String> idlePartials() throws StorageException {
         List<String> idle = new ArrayList<>();
         for (String name : disk.list(Names.PARTIAL)) {
-            // Some files may have become complete since the directory was listed.
+            // A file may have been completed and moved to kept/ since the directory was listed.
             boolean isGone = disk.isFree(Names.inPartial(name));
             if (!isGone && !partials.isInUse(name) && Names.isOwn(Names.PARTIAL, name)) {
                 idle.add(name);

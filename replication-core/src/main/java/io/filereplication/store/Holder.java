@@ -82,13 +82,19 @@ final class Holder {
         return result.isPromised() ? result : promisePublished(put);
     }
 
-    /** Prefers a file of the put's own path to a link to an equal file of another path. */
+    /**
+     * Promises a copy that needs no new hash. Tries the kept or published file of the put's own path first, and then
+     * links a file with the same content from another path.
+     */
     private PromiseResult promiseTrusted(FileEntry put) throws StorageException {
         PromiseResult result = hasTrustedKeptFile(put) ? promiseKeptOrPublished(put) : promisePublished(put);
         return result.isPromised() ? result : promiseAndRelease(reuse.link(put), put);
     }
 
-    /** Returns false for a file that another put has left behind, because it may have been damaged since its hash. */
+    /**
+     * Returns true if the kept file is registered, or already promised to this put. A file that another put has left
+     * behind does not count, because it may have been damaged since it was hashed.
+     */
     private boolean hasTrustedKeptFile(FileEntry put) {
         Kept file = kept.get(Names.of(put));
         return file != null && (file.isPromisedTo(put) || reuse.isRegistered(file));

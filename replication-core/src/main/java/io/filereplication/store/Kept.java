@@ -343,7 +343,10 @@ final class Kept {
         return withClaims(claims.withUnsyncedLink(number));
     }
 
-    /** An fsync of the path's directory has ended. It began in the state {@code before}, and does not cover a later link. */
+    /**
+     * Records that the path's directory was fsynced. {@code before} is the state when the fsync started. A link that
+     * was created after that still needs an fsync.
+     */
     Kept linkSynced(Kept before) {
         return claims.unsyncedLink() == before.claims.unsyncedLink() ? withClaims(claims.withUnsyncedLink(0)) : this;
     }

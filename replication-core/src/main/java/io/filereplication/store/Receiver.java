@@ -99,8 +99,9 @@ final class Receiver {
     }
 
     /**
-     * Returns true if a running download may deliver this content. Any prefetch counts, because its digest is not known
-     * yet. So does any hidden file, because it may be a part of an S3 upload behind which the wanted part is queued.
+     * Returns true if this content may arrive soon. That is the case while this node downloads the content itself, any
+     * upload whose digest is not known yet, or any hidden file. The parts of an S3 upload are hidden files, so the
+     * wanted part may be queued behind the one that is being downloaded.
      */
     private boolean mayBeArriving(Sha256 content) {
         return receiving.values().stream()

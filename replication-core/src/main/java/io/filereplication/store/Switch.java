@@ -523,7 +523,8 @@ final class Switch {
         }
         PublishedFile before = seen == null ? null : former.find(file.path(), seen);
         if (before != null) {
-            // The fsync of the record failed, so the last process continued without the record.
+            // The path still has an earlier version, and the new file is not kept. This happens if the previous process
+            // abandoned the switch because the fsync of its journal record failed. The earlier version stays published.
             journal.stays(before);
         } else if (seen != null && !file.mayBeCopiedTo(seen)) {
             doubtRestored(seen, versions);

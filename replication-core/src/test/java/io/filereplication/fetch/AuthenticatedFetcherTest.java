@@ -180,7 +180,7 @@ class AuthenticatedFetcherTest extends FetchFixture {
 
     /** A peer with an older version answers that the file is missing, and does not count as corrupt. */
     @Test
-    void aPeerWithAnOlderVersionSaysThatItDoesNotHaveTheFile() throws InterruptedException {
+    void aPeerThatHasOnlyAnOlderVersionOfAFileReportsTheFileAsMissing() throws InterruptedException {
         peer.hold("f", 5, SampleFiles.content(1, 100));
         byte[] content = SampleFiles.content(2, 100);
         FileEntry newer = SampleFiles.entry("f", 8, PEER, content);

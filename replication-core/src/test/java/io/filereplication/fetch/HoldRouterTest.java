@@ -44,7 +44,7 @@ final class HoldRouterTest {
     }
 
     @Test
-    void aHealthyRelayServesAllButAFewTimedFetches() {
+    void almostAllFetchesUseAHealthyRelayAndAFewMeasureTheOrigin() {
         assertThat(countRelayed(1_000, 40, 45)).isBetween(990, 999);
     }
 
@@ -75,7 +75,7 @@ final class HoldRouterTest {
     }
 
     @Test
-    void aSlowFirstTimingDoesNotHideASlowRelay() {
+    void aSlowRelayIsBypassedEvenIfTheFirstDirectFetchWasSlower() {
         countRelayed(1, 2_000, 0);
 
         assertThat(countRelayed(100, 30, 120)).isLessThan(20);
@@ -83,7 +83,7 @@ final class HoldRouterTest {
 
     @ParameterizedTest
     @CsvSource({"2, 200", "100, 400", "2000, 2500"})
-    void theTimeoutOfARelayFollowsTheDirectFetches(int directMillis, int timeoutMillis) {
+    void theTimeoutOfARelayDependsOnTheDurationOfADirectFetch(int directMillis, int timeoutMillis) {
         countRelayed(1, directMillis, 0);
         Route route = nextRoute();
 

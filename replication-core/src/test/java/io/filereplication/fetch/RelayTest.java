@@ -150,7 +150,7 @@ final class RelayTest extends FetchFixture {
     }
 
     @Test
-    void aWaitEndsWhenTheOrderOfTheChainChanges() throws Exception {
+    void aRelayEndsItsResponseWhenTheRequesterNoLongerFollowsItInTheChain() throws Exception {
         arrives(2);
         scheduler.schedule(Duration.ofMillis(100), () -> isDownstream = false);
         long begun = scheduler.nanoTime();

@@ -176,7 +176,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aSpeedTestDuringATinyFetchUsesTheLargestFileThatTheRelayHasSent() {
+    void aSpeedTestRequestsAnEarlierLargerFileIfTheCurrentFileIsTooSmallToMeasure() {
         FileEntry tiny = putBy("n1", 100);
         assertThat(review(begin(tiny, id("n4"), 0, 0), 0)).isEmpty();
         FileEntry larger = putBy("n1", MIB);

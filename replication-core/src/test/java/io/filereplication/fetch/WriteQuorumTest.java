@@ -402,7 +402,7 @@ class WriteQuorumTest {
 
     /** A response can time out on a saturated link. */
     @Test
-    void aLostResponseFailsNoFileWhileTheVoterMakesProgress() {
+    void aLongQueuedPutSurvivesABriefOutageOfAVoterThatWasMakingProgress() {
         voters.remove(C);
         long[] received = {0};
         Supplier<HoldAnswer> progress = () -> HoldAnswer.fetching(received[0]++);

@@ -449,7 +449,7 @@ class GoodBytesTest {
     }
 
     @Test
-    void theHoldRequestsOfTwoIdenticalPutsBothSucceedWhenTheyAlternate() {
+    void twoPutsOfTheSameFileAreBothHeldIfTheirRequestsInterleave() {
         publish(PATH, LARGE);
         request(putAt(EARLIER));
         node.run();

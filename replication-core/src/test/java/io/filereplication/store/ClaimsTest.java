@@ -451,8 +451,8 @@ final class ClaimsTest {
 
     @ParameterizedTest
     @CsvSource({"1, true", "1, false", "9, true", "9, false"})
-    void afterASnapshotInstallAKeptFileIsPublishableOnlyIfHashedSinceItsLastAttributeChange(
-            int changedAt, boolean isOwn) throws Exception {
+    void aKeptFileMustBeHashedAgainIfASnapshotContainsALaterUpdateOfItsEntry(int changedAt, boolean isOwn)
+            throws Exception {
         apply(FIRST);
         hold(FIRST, ONE);
         FileEntry current = new FileEntry(

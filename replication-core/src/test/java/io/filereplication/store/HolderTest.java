@@ -72,7 +72,7 @@ final class HolderTest {
         "KEPT, REGISTERED_OR_PROMISED",
         "AT_OTHER_PATH, VERIFIED_FOR_PUT"
     })
-    void aCopyThatTheEvidenceDoesNotCoverIsNotPromised(Copy copy, Evidence evidence) throws Exception {
+    void aMissingOrInsufficientlyVerifiedCopyIsNotPromised(Copy copy, Evidence evidence) throws Exception {
         create(copy);
 
         assertThat(store.promise(List.of(PUT), evidence)).containsExactly(Declined.NO_VERIFIED_COPY);
@@ -80,7 +80,7 @@ final class HolderTest {
 
     @ParameterizedTest
     @CsvSource({"MISSING, NONE", "KEPT, PROMISED", "AT_PATH, PUBLISHED", "AT_OTHER_PATH, PROMISED"})
-    void theResultOfAHashSaysWhetherTheCopyWasPromised(Copy copy, HashedCopy expected) throws Exception {
+    void hashAndPromiseReturnsPromisedExactlyIfItHasRecordedAPromise(Copy copy, HashedCopy expected) throws Exception {
         create(copy);
 
         assertThat(store.hashAndPromise(PUT, bytes -> {})).isEqualTo(expected);
@@ -90,7 +90,7 @@ final class HolderTest {
     }
 
     @Test
-    void aFailedFsyncDeclinesEveryFileOfTheCall() throws Exception {
+    void noFileOfABatchIsPromisedIfAnFsyncFails() throws Exception {
         FileEntry published = fixture.pull(store, "c", bytes("small"), 1);
         create(Copy.KEPT);
         disk.failWhen(StorageException.Kind.FAILED, step -> step.contains("sync"));
