@@ -654,12 +654,12 @@ final class SimulatedNode {
         return wasFull;
     }
 
-    /** How often its disk has failed, which leaves in doubt the partial files. */
     /** True if the files were ever moved to another disk. */
     boolean wasMoved() {
         return wasMoved;
     }
 
+    /** The number of disk failures. Each one may have damaged the partial files. */
     long storageFaults() {
         return storageFaults;
     }
