@@ -217,7 +217,7 @@ class NamesAndExitCodesIT {
         Result threads = commands.run(Map.of(), List.of(jcmd, Long.toString(node.pid()), "Thread.print"));
         return (int) threads.out()
                 .lines()
-                .filter(line -> line.contains(".Requests.execute("))
+                .filter(line -> line.contains(".RequestDispatcher.execute("))
                 .count();
     }
 
