@@ -51,11 +51,15 @@ class BuildTest {
     private static List<String> propertiesIn(Path directory) throws IOException {
         List<String> properties = new ArrayList<>();
         try (Stream<Path> files = Files.walk(directory)) {
-            for (Path source : files.filter(Files::isRegularFile).toList()) {
+            for (Path source : files.filter(BuildTest::isPartOfProgram).toList()) {
                 properties.addAll(find("\"" + PROPERTY + "\"", Files.readString(source)));
             }
         }
         return properties;
+    }
+
+    private static boolean isPartOfProgram(Path source) {
+        return Files.isRegularFile(source) && !source.toString().endsWith("Test.java");
     }
 
     private static List<String> find(String regex, String text) {
