@@ -129,29 +129,37 @@ final class ForwardingTest {
     }
 
     @Test
-    void aPutFromAFileIsForwardedWhileItIsCopied() {
+    void aPutFromAFileIsForwardedWhileItIsCopiedUnlessAnotherPathHasItsContent() {
         run(3, () -> {
             byte[] content = content(SIZE);
-            Attributes attributes = Attributes.of(Map.of("from", "file"));
-            Calls calls = life(1).calls();
-            kernel.spawn(
-                    node(1).process(),
-                    "put",
-                    () -> calls.put(
-                            "put",
-                            request -> List.of(
-                                    calls.api().put(PATH, request.put(PATH, content, attributes), attributes))));
-            // The disk stops for a moment during the copy, because a put that is copied at once is not forwarded.
-            for (int i = 0; i < 1_000 && partials(1).isEmpty(); i++) {
-                pause(10_000);
-            }
-            node(1).condition(SimulatedDisk.Condition.HANGING);
-            pause(SECOND / 2);
-            node(1).condition(SimulatedDisk.Condition.HEALTHY);
-            awaitEverywhere(PATH);
+            putFromFileSlowly(PATH, content);
+            askedForUploads.clear();
 
+            putFromFileSlowly(FilePath.of("d/duplicate"), content);
+            assertThat(askedForUploads).isEmpty();
+
+            putFromFileSlowly(FilePath.of("d/same-size"), content(SIZE));
             assertThat(askedForUploads).contains(node(1).id());
         });
+    }
+
+    private void putFromFileSlowly(FilePath path, byte[] content) {
+        Attributes attributes = Attributes.of(Map.of("from", "file"));
+        Calls calls = life(1).calls();
+        kernel.spawn(
+                node(1).process(),
+                "put",
+                () -> calls.put(
+                        "put",
+                        request -> List.of(calls.api().put(path, request.put(path, content, attributes), attributes))));
+        // The disk stops for a moment during the copy, because a put that is copied at once is not forwarded.
+        for (int i = 0; i < 1_000 && partials(1).isEmpty(); i++) {
+            pause(10_000);
+        }
+        node(1).condition(SimulatedDisk.Condition.HANGING);
+        pause(SECOND / 2);
+        node(1).condition(SimulatedDisk.Condition.HEALTHY);
+        awaitEverywhere(path);
     }
 
     @Test

@@ -11,8 +11,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An index from a SHA-256 to the published paths with that content. It covers only files above 1 MiB, and takes about
- * 60 bytes of heap for each. A key has only 32 bits of the digest, so the caller compares each result with the
+ * An index from a SHA-256, and from a size, to the published paths with such a file. It covers only files above 1 MiB, and takes about
+ * 120 bytes of heap for each. A key has only 32 bits of the digest, so the caller compares each result with the
  * {@link Journal}. Thread-safe; no I/O.
  */
 final class ContentIndex {
@@ -35,6 +35,12 @@ final class ContentIndex {
             .thenComparingLong(Key::inode)
             .thenComparing(Key::path, Comparator.nullsFirst(Comparator.naturalOrder())));
 
+    /** A key of the index by size. {@code path} is null in the bounds of a range query. */
+    private record SizeKey(long sizeBytes, @Nullable FilePath path) {}
+
+    private final NavigableSet<SizeKey> sizes = new ConcurrentSkipListSet<>(Comparator.comparingLong(SizeKey::sizeBytes)
+            .thenComparing(SizeKey::path, Comparator.nullsFirst(Comparator.naturalOrder())));
+
     /** Returns true if files of this size are indexed. Fetching a smaller file is as fast as reusing a local copy. */
     static boolean covers(long sizeBytes) {
         return sizeBytes > PrefixDigests.CHUNK_BYTES;
@@ -44,14 +50,23 @@ final class ContentIndex {
     void replace(@Nullable PublishedFile before, @Nullable PublishedFile after) {
         if (before != null && covers(before.entry().sizeBytes())) {
             keys.remove(Key.of(before));
+            sizes.remove(new SizeKey(before.entry().sizeBytes(), before.path()));
         }
         if (after != null && covers(after.entry().sizeBytes())) {
             keys.add(Key.of(after));
+            sizes.add(new SizeKey(after.entry().sizeBytes(), after.path()));
         }
     }
 
     void clear() {
         keys.clear();
+        sizes.clear();
+    }
+
+    Stream<FilePath> withSize(long sizeBytes) {
+        return sizes.tailSet(new SizeKey(sizeBytes, null)).stream()
+                .takeWhile(key -> key.sizeBytes() == sizeBytes)
+                .map(key -> Objects.requireNonNull(key.path()));
     }
 
     /** Returns the paths with this content, except those whose file must be hashed again before use. */

@@ -537,6 +537,11 @@ final class Journal implements AutoCloseable {
         return find(index.trusted(sha256), sha256).filter(file -> !file.isDoubted());
     }
 
+    /** Returns the paths of the published files of this size, if that is above 1 MiB. */
+    Stream<FilePath> pathsWithSize(long sizeBytes) {
+        return index.withSize(sizeBytes);
+    }
+
     /**
      * Returns the published files above 1 MiB with this content that either have this inode or may have been replaced.
      */

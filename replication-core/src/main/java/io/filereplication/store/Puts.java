@@ -21,6 +21,7 @@ import io.filereplication.log.NodeLog;
 import io.filereplication.store.PutStore.Placed;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -122,9 +123,16 @@ final class Puts {
         /** The id under which peers prefetch this put. Null until the first chunk is offered to them. */
         private @Nullable Sha256 uploadId;
 
+        /** The published files that may have the same content: the one at this path, and a few of the same size. */
+        private final List<FilePath> possibleDuplicates = new ArrayList<>();
+
         private boolean ended;
 
         Putting(FilePath path, long sizeHint) throws StorageException {
+            possibleDuplicates.add(path);
+            if (ContentIndex.covers(sizeHint)) {
+                parts.journal().pathsWithSize(sizeHint).limit(Reuse.MAX_SOURCES).forEach(possibleDuplicates::add);
+            }
             this.path = path;
             this.reserved = parts.space().reserve(sizeHint);
             parts.partials().begin(name);
@@ -150,7 +158,7 @@ final class Puts {
                 int count = Math.min(toBoundary, toHash.remaining());
                 hasher.update(toHash.slice(toHash.position(), count));
                 toHash.position(toHash.position() + count);
-                if (count == toBoundary && onChunk != null && (uploadId != null || !beginsLikePublished())) {
+                if (count == toBoundary && onChunk != null && !beginsLikePublished()) {
                     offerChunk(onChunk);
                 }
             }
@@ -162,7 +170,14 @@ final class Puts {
         }
 
         private boolean beginsLikePublished() {
-            PublishedFile file = parts.journal().get(path);
+            while (!possibleDuplicates.isEmpty() && !beginsLike(possibleDuplicates.get(0))) {
+                possibleDuplicates.remove(0);
+            }
+            return !possibleDuplicates.isEmpty();
+        }
+
+        private boolean beginsLike(FilePath published) {
+            PublishedFile file = parts.journal().get(published);
             if (file == null || file.entry().sizeBytes() < hasher.position()) {
                 return false;
             }
