@@ -51,7 +51,8 @@ final class SteadyWritingTest {
         Load load = new Load(random.nextBoolean() ? 3 : 5, 256 << random.nextInt(3), random.nextBoolean() ? 1 : 4);
         int member = random.nextBoolean() ? 2 : random.nextInt(3, load.voters() + 1);
         Failure failure = new Failure(FAULTS.get(Math.floorMod(seed, FAULTS.size())), member, random.nextInt(3) * 6);
-        int puts = 24 + 6 * load.writers();
+        // The delay of the simulated log varies widely, so the median of short puts needs more samples.
+        int puts = 20 * 1024 / load.kib() + 6 * load.writers();
 
         Outcome direct = SteadyWriting.run(seed, load, puts, false, failure);
         Outcome relayed = SteadyWriting.run(seed, load, puts, true, failure);

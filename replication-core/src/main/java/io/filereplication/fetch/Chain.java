@@ -122,7 +122,12 @@ public final class Chain {
 
     /** Returns true if small files of these sizes together keep a link busy for longer than a hop takes. */
     public static boolean occupiesLink(LongStream sizes) {
-        return sizes.filter(size -> size > TINY_BYTES).sum() > DIRECT_BYTES;
+        return linkBytes(sizes) > DIRECT_BYTES;
+    }
+
+    /** The sum of these sizes without the tiny ones, whose transfer is not limited by a link. */
+    public static long linkBytes(LongStream sizes) {
+        return sizes.filter(size -> size > TINY_BYTES).sum();
     }
 
     /** Records that a batch of small files of {@code origin} is on its way along the chain. */

@@ -14,18 +14,20 @@ import org.jspecify.annotations.Nullable;
 /**
  * Decides whether the few small files of a hold request come from the nearest relay in the {@link Chain}, or directly
  * from their origin. A relay spares the origin's link, but a put waits for these files, and they are too short for
- * {@link Races}. The router therefore times a direct fetch now and then, and compares each relayed fetch with it:
+ * {@link Races}. The router therefore measures a direct fetch now and then, and compares each relayed fetch with it:
  *
  * <ul>
- *   <li>If the links are the limit, a direct fetch shares the origin's link with the first relay, and takes as long as
- *       two hops. A relayed fetch is <em>late</em> if each of its hops takes as long as the direct fetch.
- *   <li>If a relay is late repeatedly, the next fetches are direct, and their number grows each time.
+ *   <li>If the links are the bottleneck, a direct fetch shares the origin's link with the first relay. It then takes
+ *       twice as long as a transfer from one member to the next, which is called a <em>hop</em>.
+ *   <li>A relayed fetch is <em>late</em> if it takes twice as long as its hops should. If that happens repeatedly, the
+ *       next fetches are direct, and their number grows each time.
  *   <li>A fetch that takes much longer is <em>overdue</em>, and continues at the origin.
- *   <li>If a fetch comes near the speed at which this node hashes, the processors are the limit. A hop would only delay
- *       the put, so the next fetches are direct. No fixed rate would fit both old and new processors.
+ *   <li>If a fetch comes near the speed at which this node hashes, the processors are the bottleneck. A relay would
+ *       only delay the put, so the next fetches are direct. No fixed rate would fit both old and new processors.
  * </ul>
  *
- * <p>The intervals count fetches instead of time, so that a slow relay delays few puts however rare they are.
+ * <p>A late relay is avoided for a number of fetches instead of a time. Otherwise it would delay every put of a writer
+ * that rarely writes.
  *
  * <p>Thread-safe. Has no I/O and no threads. Calls the chain under its own lock.
  */
@@ -33,28 +35,36 @@ public final class HoldRouter {
     /** A fetch is never overdue before this time, so that a short pause of a relay costs no second copy. */
     private static final long MIN_TIMEOUT_NANOS = Duration.ofMillis(200).toNanos();
     /** A fetch is overdue at the latest this long after a healthy relay would have sent the files. */
-    private static final long MAX_DELAY_NANOS = Duration.ofMillis(500).toNanos();
+    private static final long MAX_DELAY_NANOS = Duration.ofMillis(400).toNanos();
+    /**
+     * A fetch that takes longer than this indicates slow links. A hold response must not wait for many of those, because
+     * the requester closes a connection that is silent for three seconds.
+     */
+    private static final long SLOW_FETCH_NANOS = Duration.ofSeconds(1).toNanos();
 
-    /** The factor by which the penalty of a late relay, and the interval between two timings, grow. */
+    /** The factor by which the penalty of a late relay, and the interval between two measured direct fetches, grow. */
     private static final int GROWTH = 4;
 
     private static final int MAX_PENALTY = 128;
-    /** The first timing includes a handshake and cold code, so the second one follows soon. */
-    private static final int FIRST_TIMING_INTERVAL = 8;
+    /** The first direct fetch includes a handshake and cold code, so it is measured again after only this many fetches. */
+    private static final int FIRST_MEASUREMENT_INTERVAL = 8;
 
-    private static final int MAX_TIMING_INTERVAL = 512;
+    private static final int MAX_MEASUREMENT_INTERVAL = 512;
 
-    /** The links are not the limit if a fetch takes less than this multiple of the time to hash its bytes. */
+    /** The links are not the bottleneck if a fetch takes less than this multiple of the time to hash its bytes. */
     private static final int FAST_FETCH_HASHES = 8;
 
     private static final int DIRECT_AFTER_FAST_FETCH = 16;
+    /** A fetch that is this many times slower shows that the fast ones were only a burst, as bandwidth limits allow. */
+    private static final int BURST_SLOWDOWN = 4;
+
     private static final byte[] HASH_SAMPLE = new byte[8 << 10];
 
     private final Chain chain;
     private final Ticker ticker;
     private final DoubleSupplier hashTimer;
     private final PerMember<History> histories;
-    /** The best timing so far, because cold code and other threads can only slow a timing down. */
+    /** The fastest measurement so far, because cold code and other threads can only slow hashing down. */
     private double hashNanosPerByte = Double.MAX_VALUE;
 
     HoldRouter(Chain chain, Membership membership, Ticker ticker) {
@@ -80,9 +90,11 @@ public final class HoldRouter {
     private static final class History {
         /** The estimated speed of a direct fetch; 0 before the first one. */
         double directNanosPerByte;
+        /** The duration of the last relayed fetch that was in time; 0 before the first one. */
+        long lastRelayedNanos;
 
-        int timingInterval = FIRST_TIMING_INTERVAL;
-        int relayedSinceTiming;
+        int measurementInterval = FIRST_MEASUREMENT_INTERVAL;
+        int relayedSinceMeasurement;
 
         /** The relay to which the next two fields refer. */
         @Nullable
@@ -91,6 +103,13 @@ public final class HoldRouter {
         int penalty;
 
         int directFetchesLeft;
+        /** The number of fetches for which the network still counts as fast. */
+        int fastFetchesLeft;
+
+        /** The duration of a fetch over healthy relays. */
+        long expectedNanos(int hops, long bytes) {
+            return (long) (hops * bytes * directNanosPerByte / 2);
+        }
 
         /** Counts a fetch, and returns true if it should use {@code nearest}. */
         boolean chooseRelay(NodeId nearest, int hops) {
@@ -99,39 +118,53 @@ public final class HoldRouter {
                 penalty = 0;
                 directFetchesLeft = 0;
             }
-            // Adding the hops keeps the members from timing the same put, which would slow all of them down.
-            if (relayedSinceTiming >= timingInterval + hops) {
-                timingInterval = Math.min(GROWTH * timingInterval, MAX_TIMING_INTERVAL);
+            // The hops stagger the measurements of the members, which would slow each other down.
+            if (relayedSinceMeasurement >= measurementInterval + hops) {
+                measurementInterval = Math.min(GROWTH * measurementInterval, MAX_MEASUREMENT_INTERVAL);
+            } else if (fastFetchesLeft > 0) {
+                fastFetchesLeft--;
             } else if (directFetchesLeft > 0) {
                 directFetchesLeft--;
             } else if (directNanosPerByte > 0) {
-                relayedSinceTiming++;
+                relayedSinceMeasurement++;
                 return true;
             }
-            relayedSinceTiming = 0;
+            relayedSinceMeasurement = 0;
             return false;
         }
 
-        /** The estimate at most doubles, because one disturbed timing must not excuse a slow relay for long. */
+        /** The estimate at most doubles, because a single slow fetch would otherwise make a slow relay look acceptable. */
         void onDirect(double nanosPerByte) {
             directNanosPerByte =
                     directNanosPerByte == 0 ? nanosPerByte : Math.min(nanosPerByte, 2 * directNanosPerByte);
         }
 
-        /** A direct fetch should take about two hops, so the estimate is outdated if it exceeds three. */
+        /** A direct fetch should take twice as long as a hop. An estimate above three times is outdated, and is lowered. */
         void onRelayedInTime(double hopNanosPerByte) {
             penalty /= 2;
             directNanosPerByte -= Math.max(0, directNanosPerByte - 3 * hopNanosPerByte) / 4;
         }
 
-        void fetchDirectly(int fetches) {
-            directFetchesLeft = Math.max(directFetchesLeft, fetches);
+        /** Compares a fetch with the speed of a fast network. */
+        void onFetched(double nanosPerByte, double fastNanosPerByte) {
+            if (nanosPerByte < fastNanosPerByte) {
+                fastFetchesLeft = DIRECT_AFTER_FAST_FETCH;
+            } else if (fastFetchesLeft > 0 && nanosPerByte > BURST_SLOWDOWN * fastNanosPerByte) {
+                fastFetchesLeft = 0;
+                directNanosPerByte = nanosPerByte;
+            }
         }
 
         void onLate() {
-            fetchDirectly(penalty);
+            directFetchesLeft = penalty;
             penalty = Math.max(1, Math.min(GROWTH * penalty, MAX_PENALTY));
         }
+    }
+
+    /** Returns true if recent fetches show that {@code origin} sends this many bytes within a second. */
+    public synchronized boolean arrivesQuickly(NodeId origin, long bytes) {
+        double nanosPerByte = histories.of(origin).directNanosPerByte;
+        return nanosPerByte > 0 && bytes * nanosPerByte < SLOW_FETCH_NANOS;
     }
 
     /** Chooses the route of small files of one origin. Returns null if they are too small for any member to relay. */
@@ -160,8 +193,8 @@ public final class HoldRouter {
         private final long bytes;
         private final History history;
         private final long startNanos = ticker.nanoTime();
-        /** The duration with healthy relays. */
         private final long expectedNanos;
+        private final long timeoutNanos;
 
         private long receivedBytes;
         private boolean hasLeftRelay;
@@ -172,7 +205,11 @@ public final class HoldRouter {
             this.hops = hops;
             this.bytes = bytes;
             this.history = history;
-            this.expectedNanos = (long) (hops * bytes * history.directNanosPerByte / 2);
+            this.expectedNanos = history.expectedNanos(hops, bytes);
+            long timeout = Math.min(4 * expectedNanos, expectedNanos + MAX_DELAY_NANOS);
+            // The estimate may come from a single disturbed fetch, so only relayed fetches can justify a long wait.
+            long maxTimeout = Math.max(SLOW_FETCH_NANOS, 2 * history.lastRelayedNanos);
+            this.timeoutNanos = Math.max(MIN_TIMEOUT_NANOS, Math.min(timeout, maxTimeout));
         }
 
         /** The peers to try, in order. */
@@ -186,8 +223,7 @@ public final class HoldRouter {
 
         /** Returns true if the fetch should stop waiting for the relay. */
         public boolean isOverdue() {
-            long timeout = Math.min(4 * expectedNanos, expectedNanos + MAX_DELAY_NANOS);
-            return ticker.nanoTime() - startNanos >= Math.max(MIN_TIMEOUT_NANOS, timeout);
+            return ticker.nanoTime() - startNanos >= timeoutNanos;
         }
 
         /** Records that the fetch has left an overdue relay, which counts as being late twice. Idempotent. */
@@ -201,7 +237,7 @@ public final class HoldRouter {
             }
         }
 
-        /** Records verified bytes. The fetch is timed if the first of the {@link #peers} has sent all of them. */
+        /** Records verified bytes. The fetch is measured if the first of the {@link #peers} has sent all of them. */
         public void onReceived(NodeId peer, long count) {
             if (relay != null && !isRelay(peer)) {
                 return;
@@ -216,16 +252,16 @@ public final class HoldRouter {
             double nanosPerByte = (double) elapsedNanos / bytes;
             synchronized (HoldRouter.this) {
                 hashNanosPerByte = Math.min(hashNanosPerByte, hashTimer.getAsDouble());
-                if (nanosPerByte < FAST_FETCH_HASHES * hashNanosPerByte) {
-                    history.fetchDirectly(DIRECT_AFTER_FAST_FETCH);
-                }
+                history.onFetched(nanosPerByte, FAST_FETCH_HASHES * hashNanosPerByte);
                 if (relay == null) {
                     history.onDirect(nanosPerByte);
                 } else if (elapsedNanos > 2 * expectedNanos) {
                     history.onLate();
                 } else {
+                    history.lastRelayedNanos = elapsedNanos;
                     history.onRelayedInTime(nanosPerByte / hops);
-                    // This node gets no hold request for a file that has its quorum already.
+                    // Files that reach their quorum without this node are fetched after their registration. They
+                    // should use the relay too.
                     chain.relaysBatch(origin);
                 }
             }

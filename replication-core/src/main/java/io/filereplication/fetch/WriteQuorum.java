@@ -19,6 +19,7 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -712,28 +713,29 @@ public final class WriteQuorum {
 
     /**
      * Takes the requests of the next message. Single puts share a message only up to {@link Chain#BATCH_BYTES}, because
-     * a member fetches more than that in the background, where a failing relay delays the files for seconds.
+     * a member fetches more than that in the background, where a failing relay delays the files for seconds. Tiny
+     * files, and the polls of large ones, overtake the puts that do not fit.
      */
     private synchronized List<HoldRequest> take(RequestQueue queue) {
         List<HoldRequest> taken = new ArrayList<>();
         long bytes = 0;
-        long smallBytes = 0;
-        while (!queue.waiting.isEmpty()
-                && taken.size() < Protocol.MAX_HELD_FILES
-                && bytes < Protocol.MAX_RESPONSE_BYTES) {
-            HoldRequest request = queue.waiting.remove();
+        long limitedBytes = 0;
+        Iterator<HoldRequest> waiting = queue.waiting.iterator();
+        while (waiting.hasNext() && taken.size() < Protocol.MAX_HELD_FILES && bytes < Protocol.MAX_RESPONSE_BYTES) {
+            HoldRequest request = waiting.next();
             Wanted wanted = request.wanted;
+            long size = wanted.file.sizeBytes();
             if (wanted.isOver()) {
+                waiting.remove();
                 continue;
             }
-            long size = wanted.file.sizeBytes();
-            smallBytes += Chain.isRelayed(size) ? 0 : size;
-            if (smallBytes > Chain.BATCH_BYTES && !wanted.need.isBulk && wanted.need != taken.get(0).wanted.need) {
-                queue.waiting.addFirst(request);
-                break;
+            boolean isLimited = size > Chain.TINY_BYTES && !Chain.isRelayed(size) && !wanted.need.isBulk;
+            limitedBytes += isLimited ? size : 0;
+            if (!isLimited || limitedBytes <= Chain.BATCH_BYTES || wanted.need == taken.get(0).wanted.need) {
+                waiting.remove();
+                taken.add(request);
+                bytes += size;
             }
-            taken.add(request);
-            bytes += size;
         }
         return taken;
     }

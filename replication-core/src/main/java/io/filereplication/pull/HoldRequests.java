@@ -10,6 +10,7 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Chain;
+import io.filereplication.fetch.Routes;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.store.PromiseResult;
 import io.filereplication.store.PullStore.Evidence;
@@ -25,6 +26,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
+import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -164,6 +166,7 @@ final class HoldRequests {
                 item.response = owner.call(() -> pulls.prefetches.onOffered(item.entry, item.file.sizeBytes()));
             }
         }
+        declineToRelayExcluded(items);
         // The current round is unknown until this process's writer session is open.
         List<Item> verified =
                 parts.manifest().isSettled() ? owner.call(() -> pulls.isStopped() ? null : lookUp(items)) : null;
@@ -174,7 +177,8 @@ final class HoldRequests {
             promise(items.stream().filter(item -> item.file.mayTrust()).toList(), Evidence.REGISTERED_OR_PROMISED);
             promise(verified, Evidence.VERIFIED_FOR_PUT);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
-            Pulls.Started inRequest = missing.isEmpty() ? null : owner.call(() -> begin(missing));
+            boolean isBatch = isBatch(requester, missing);
+            Pulls.Started inRequest = missing.isEmpty() ? null : owner.call(() -> begin(missing, isBatch));
             if (inRequest != null) {
                 pulls.run(inRequest); // these files should not wait for a batch in the same request
             } else {
@@ -243,12 +247,7 @@ final class HoldRequests {
      * Creates a pull for each file. If the small files are too few for a batch, returns their job for the request's
      * thread to run, otherwise null. Runs on the owner.
      */
-    private Pulls.@Nullable Started begin(List<Item> missing) {
-        long smallBytes = missing.stream()
-                .filter(Item::isSmall)
-                .mapToLong(item -> item.entry.sizeBytes())
-                .sum();
-        boolean isBatch = smallBytes > Chain.BATCH_BYTES;
+    private Pulls.@Nullable Started begin(List<Item> missing, boolean isBatch) {
         List<Hold> inRequest = new ArrayList<>();
         pulls.makeRoomForHolds(missing.size());
         for (Item item : missing) {
@@ -263,6 +262,31 @@ final class HoldRequests {
             }
         }
         return inRequest.isEmpty() ? null : pulls.takeAtOnce(inRequest);
+    }
+
+    /** Returns true if the small files would take too long to be fetched on the thread of the request. */
+    private boolean isBatch(NodeId requester, List<Item> missing) {
+        long bytes = smallSizes(missing).sum();
+        Routes routes = parts.peers().routes();
+        if (bytes <= Chain.COMBINED_BYTES) {
+            return false;
+        }
+        return Chain.linkBytes(smallSizes(missing)) > Chain.BATCH_BYTES
+                || routes == null
+                || !routes.holds().arrivesQuickly(requester, bytes);
+    }
+
+    private static LongStream smallSizes(List<Item> items) {
+        return items.stream().filter(Item::isSmall).mapToLong(item -> item.entry.sizeBytes());
+    }
+
+    /** The put may need the next member of the chain, so that member must not wait for a file that this node excludes. */
+    private void declineToRelayExcluded(List<Item> items) {
+        if (Chain.occupiesLink(smallSizes(items))) {
+            items.stream()
+                    .filter(item -> item.isSmall() && HoldAnswer.NOT_WANTED.equals(item.response))
+                    .forEach(item -> parts.files().relayFailed(item.entry));
+        }
     }
 
     private void await(List<Item> items) throws InterruptedException {

@@ -16,7 +16,7 @@ public interface FileSource {
         return null;
     }
 
-    /** Returns true if this node's disk has just failed to store this content, so that no peer should wait for its arrival. Does not block. */
+    /** Returns true if this node has just failed or declined to store this content, so that no peer should wait for its arrival. Does not block. */
     default boolean cannotRelay(FilePath path, Sha256 sha256) {
         return false;
     }

@@ -109,7 +109,7 @@ public interface PullStore extends StoreQueries, FileSource {
      */
     PartialFile prefetch(FileEntry upload) throws StorageException;
 
-    /** Records that the disk has failed to store a file that this node was to relay; see {@link #cannotRelay}. From memory. */
+    /** Records that this node will not relay a file, because its disk has failed or its filter excludes the file; see {@link #cannotRelay}. From memory. */
     void relayFailed(FileEntry entry);
 
     /**

@@ -81,8 +81,24 @@ final class HoldRouterTest {
         assertThat(countRelayed(100, 30, 120)).isLessThan(20);
     }
 
+    @Test
+    void bytesArriveQuicklyOnlyIfAMeasuredFetchWouldBringThemWithinASecond() {
+        assertThat(router.arrivesQuickly(ORIGIN, SIZE)).isFalse();
+
+        countRelayed(1, 200, 0);
+        assertThat(router.arrivesQuickly(ORIGIN, 4L * SIZE)).isTrue();
+        assertThat(router.arrivesQuickly(ORIGIN, 6L * SIZE)).isFalse();
+    }
+
+    @Test
+    void theRelayIsUsedAsSoonAsTheBurstOfABandwidthLimitEnds() {
+        countRelayed(3, 1, 1);
+
+        assertThat(countRelayed(10, 80, 80)).isEqualTo(9);
+    }
+
     @ParameterizedTest
-    @CsvSource({"2, 200", "100, 400", "2000, 2500"})
+    @CsvSource({"2, 200", "100, 400", "500, 900", "2000, 1000"})
     void theTimeoutOfARelayDependsOnTheDurationOfADirectFetch(int directMillis, int timeoutMillis) {
         countRelayed(1, directMillis, 0);
         Route route = nextRoute();

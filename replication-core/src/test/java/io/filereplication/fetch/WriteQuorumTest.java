@@ -113,6 +113,24 @@ class WriteQuorumTest {
     }
 
     @Test
+    void aTinyPutOvertakesABacklogOfLargerPuts() {
+        voters.remove(C);
+        holdsForRound(B, manifest.round());
+        List<Need> puts = new ArrayList<>();
+        for (int i = 0; i < 10; i++) {
+            puts.add(need(MIB, 0, false));
+        }
+        Need tiny = need(4_096, 0, false);
+        puts.add(tiny);
+        CompletableFuture<Integer> messagesUntilHeld = tiny.held().thenApply(round -> requestedMembers.size());
+
+        var unused = quorum.hold(puts);
+        time.runAll();
+
+        assertThat(messagesUntilHeld).isCompletedWithValue(1);
+    }
+
+    @Test
     void singlePutsShareAMessageUpToTwoMibButOneChangeIsNotSplit() {
         voters.remove(C);
         holdsForRound(B, manifest.round());

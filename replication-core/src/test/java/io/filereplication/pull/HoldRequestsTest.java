@@ -293,6 +293,16 @@ class HoldRequestsTest {
     }
 
     @Test
+    void aMemberWhoseFilterExcludesASmallPutDoesNotLetTheNextMemberWaitForIt() {
+        try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
+            FileToHold excluded = file(new byte[256 << 10]);
+
+            assertThat(picky.puller.hold(A, List.of(excluded))).containsExactly(HoldAnswer.NOT_WANTED);
+            assertThat(picky.files.files().cannotRelay(PATH, excluded.sha256())).isTrue();
+        }
+    }
+
+    @Test
     void theOriginOfAFileAcceptsAHoldRequestForItDespiteItsFilter() {
         try (OneNode picky = new OneNode(settings -> settings.filter((path, attributes) -> false)).started()) {
             picky.files.put(PATH, SMALL);
