@@ -659,10 +659,21 @@
         <configuration>
           <lineEndings>UNIX</lineEndings>
           <java>
+            <includes>
+              <include>src/**/*.java</include>
+              <include>examples/**/*.java</include>
+              <include>.mvn/*.java</include>
+            </includes>
             <palantirJavaFormat>
               <version>${palantir-java-format.version}</version>
+              <formatJavadoc>true</formatJavadoc>
             </palantirJavaFormat>
             <removeUnusedImports />
+            <forbidRegex>
+              <name>commentWidth</name>
+              <searchRegex>^(?=.{121}) *(/\*|\*|//).*</searchRegex>
+              <lintDetail>This comment is wider than 120 columns, and the formatter cannot wrap it. Break the line by hand.</lintDetail>
+            </forbidRegex>
           </java>
         </configuration>
         <executions>

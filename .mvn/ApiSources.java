@@ -10,11 +10,11 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Selects the sources from which the Javadoc is generated: the types in api.txt, without their internal members.
- * The build runs this, and no jar contains it.
+ * Selects the sources from which the Javadoc is generated: the types in api.txt, without their internal members. The
+ * build runs this, and no jar contains it.
  *
- * <p>The arguments are the repository, the module, and the directory to replace. The patterns rely on the format of the sources.
- * {@code PublishedJarsIT} checks the result.
+ * <p>The arguments are the repository, the module, and the directory to replace. The patterns rely on the format of the
+ * sources. {@code PublishedJarsIT} checks the result.
  */
 final class ApiSources {
     /** A package of the list: its name, its description, and the lines with its types. */
@@ -48,8 +48,8 @@ final class ApiSources {
     }
 
     /**
-     * The description comes from the list, because a package's own description is about its implementation. The page of serialized
-     * forms is excluded, because it would name internal types.
+     * The description comes from the list, because a package's own description is about its implementation. The page of
+     * serialized forms is excluded, because it would name internal types.
      */
     private static void copyPackage(MatchResult listed, Path from, Path to) throws IOException {
         Files.createDirectories(to);

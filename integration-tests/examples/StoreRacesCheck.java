@@ -14,8 +14,8 @@ import java.time.Instant;
 import java.util.List;
 
 /**
- * Lets a rival commit between the reads and the change of each writer, which the demo does only by chance.
- * .ci/example adds this class to its copy of the Parquet store.
+ * Lets a rival commit between the reads and the change of each writer, which the demo does only by chance. .ci/example
+ * adds this class to its copy of the Parquet store.
  */
 public final class StoreRacesCheck extends InMemoryFileReplication {
     private Step rival = () -> {};

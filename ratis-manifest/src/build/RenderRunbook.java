@@ -57,6 +57,7 @@ final class RenderRunbook {
         });
         Path html = Path.of(args[0]);
         Files.createDirectories(html.getParent());
-        Files.writeString(html, HtmlRenderer.builder().extensions(extensions).build().render(document));
+        Files.writeString(
+                html, HtmlRenderer.builder().extensions(extensions).build().render(document));
     }
 }

@@ -13,7 +13,9 @@ import java.util.regex.Pattern;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
-/** The file {@code LIBRARIES} of the archive lists exactly the libraries in the command line's jar, each with a licence. */
+/**
+ * The file {@code LIBRARIES} of the archive lists exactly the libraries in the command line's jar, each with a licence.
+ */
 class BundledLibrariesTest {
     private static final Path LIST = Path.of("src/distribution/LIBRARIES");
     private static final String LICENCE = " +(Apache-2\\.0|MIT|BSD-3-Clause)\\b";

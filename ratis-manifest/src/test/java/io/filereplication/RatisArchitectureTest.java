@@ -230,8 +230,8 @@ class RatisArchitectureTest {
     }
 
     /**
-     * System properties, standard streams and log levels belong to the application. {@code JvmExit} puts back the application's
-     * handler of uncaught exceptions, which Ratis replaces.
+     * System properties, standard streams and log levels belong to the application. {@code JvmExit} puts back the
+     * application's handler of uncaught exceptions, which Ratis replaces.
      */
     @Test
     void onlyTheProgramChangesWhatBelongsToTheWholeJvm() {

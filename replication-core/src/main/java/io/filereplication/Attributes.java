@@ -12,8 +12,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Key-value pairs that an application attaches to a file, for example database, measurement or partition time.
  *
- * <p>Sorted by key and immutable. A file has at most {@value #MAX_COUNT} attributes. A key has 1 to {@value #MAX_KEY_BYTES}
- * UTF-8 bytes and a value at most {@value #MAX_VALUE_BYTES}. Together they have at most {@value #MAX_TOTAL_BYTES} bytes.
+ * <p>Sorted by key and immutable. A file has at most {@value #MAX_COUNT} attributes. A key has 1 to
+ * {@value #MAX_KEY_BYTES} UTF-8 bytes and a value at most {@value #MAX_VALUE_BYTES}. Together they have at most
+ * {@value #MAX_TOTAL_BYTES} bytes.
  */
 public record Attributes(SortedMap<String, String> asMap) {
     public static final int MAX_COUNT = 16;
@@ -57,7 +58,10 @@ public record Attributes(SortedMap<String, String> asMap) {
         return ((PackedAttributes) asMap).packed;
     }
 
-    /** Returns the attributes in {@code map}. Throws {@link IllegalArgumentException} if one breaks a limit; the message names it. */
+    /**
+     * Returns the attributes in {@code map}. Throws {@link IllegalArgumentException} if one breaks a limit; the message
+     * names it.
+     */
     public static Attributes of(Map<String, String> map) {
         return map.isEmpty() ? NONE : new Attributes(new TreeMap<>(map));
     }

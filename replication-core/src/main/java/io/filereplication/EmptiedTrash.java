@@ -26,7 +26,10 @@ public record EmptiedTrash(NodeId member, Outcome outcome, String reason, long f
     public enum Outcome {
         /** The member has none of the files any more. */
         EMPTIED,
-        /** The member has or may have some of the files, for example because it lags or its disk has failed. Try again later. */
+        /**
+         * The member has or may have some of the files, for example because it lags or its disk has failed. Try again
+         * later.
+         */
         INCOMPLETE,
         /** The member did not respond. It does not empty its trash later by itself. */
         NO_RESPONSE,

@@ -25,8 +25,9 @@ import org.jspecify.annotations.Nullable;
  * until this node and a quorum of the voters hold the bytes durably, and then registers the change. {@link #close}
  * drops a change that was not committed.
  *
- * <p>Attributes that begin with {@code s3.} belong to the S3 endpoint. A put of the registered content keeps them. In a group that S3 clients
- * use, a moved or restored file also gets {@code s3.time}, so that its Last-Modified does not go back.
+ * <p>Attributes that begin with {@code s3.} belong to the S3 endpoint. A put of the registered content keeps them. In a
+ * group that S3 clients use, a moved or restored file also gets {@code s3.time}, so that its Last-Modified does not go
+ * back.
  *
  * <p>Not thread-safe. A change can be committed once.
  */
@@ -92,8 +93,8 @@ public interface FileChange extends AutoCloseable {
     }
 
     /**
-     * Begins a put whose bytes the program writes piece by piece, for example as they arrive from a network. No thread waits between two
-     * pieces. Finish or close the file before the commit.
+     * Begins a put whose bytes the program writes piece by piece, for example as they arrive from a network. No thread
+     * waits between two pieces. Finish or close the file before the commit.
      *
      * @param sizeHint the expected size in bytes, for which disk space is reserved; 0 if unknown
      */
@@ -126,8 +127,8 @@ public interface FileChange extends AutoCloseable {
     FileChange register(FilePath path, Attributes attributes) throws StorageException, InterruptedException;
 
     /**
-     * Registers a deleted file again, with its attributes and its creation time. The change conflicts if the path has been
-     * registered again. To replace the present file instead, call {@link #expect} with its entry afterwards.
+     * Registers a deleted file again, with its attributes and its creation time. The change conflicts if the path has
+     * been registered again. To replace the present file instead, call {@link #expect} with its entry afterwards.
      *
      * <p>The trash and backups also have the inputs of a compaction. This method and its overload restore exactly the
      * file that you name, so make sure that no merged file has its data.
@@ -138,8 +139,9 @@ public interface FileChange extends AutoCloseable {
     FileChange restore(DeletedFile file) throws StorageException, InterruptedException;
 
     /**
-     * Registers a file again from a copy, for example one in a backup, with the attributes and the creation time of {@code entry}.
-     * Replaces the file that is registered at its path, unless {@link #expect} forbids it. Does not close the channel.
+     * Registers a file again from a copy, for example one in a backup, with the attributes and the creation time of
+     * {@code entry}. Replaces the file that is registered at its path, unless {@link #expect} forbids it. Does not
+     * close the channel.
      *
      * @throws StorageException with {@link StorageException.Kind#CHANGED} if the copy does not have the content of
      *     {@code entry}. The file is then not added to the change
@@ -149,14 +151,16 @@ public interface FileChange extends AutoCloseable {
     }
 
     /**
-     * Gives {@code target} the content of {@code source}, even if the source's path is replaced or deleted before the commit. Replaces
-     * the file that is registered at {@code target}, unless {@link #expect} forbids it. Blocks, and waits up to 30 s for a source that is
-     * still on its way to this node.
+     * Gives {@code target} the content of {@code source}, even if the source's path is replaced or deleted before the
+     * commit. Replaces the file that is registered at {@code target}, unless {@link #expect} forbids it. Blocks, and
+     * waits up to 30 s for a source that is still on its way to this node.
      *
-     * <p>A copy onto the source's own path changes only the attributes, and conflicts unless the path still has {@code source}.
+     * <p>A copy onto the source's own path changes only the attributes, and conflicts unless the path still has
+     * {@code source}.
      *
      * @throws FileNotLocalException if this node's filter excludes the source, or its bytes did not arrive in time
-     * @throws ChangeRefusedException if the source was already deleted or replaced, and this node does not keep its bytes
+     * @throws ChangeRefusedException if the source was already deleted or replaced, and this node does not keep its
+     *     bytes
      * @throws StorageException if this node's disk fails, or if its copy of the source is damaged
      */
     default FileChange copy(FileEntry source, FilePath target, Attributes attributes)
@@ -165,12 +169,13 @@ public interface FileChange extends AutoCloseable {
     }
 
     /**
-     * Like {@link #copy}, but takes the same short time for any size, because neither this call nor the commit waits for the second
-     * file. Each node that has the source holds its bytes for the target, and {@link FileReplication#open} reads them at once. The
-     * file appears at its path when the node has copied and verified it; {@link FileReplication#awaitLocal} waits for that.
+     * Like {@link #copy}, but takes the same short time for any size, because neither this call nor the commit waits
+     * for the second file. Each node that has the source holds its bytes for the target, and
+     * {@link FileReplication#open} reads them at once. The file appears at its path when the node has copied and
+     * verified it; {@link FileReplication#awaitLocal} waits for that.
      *
-     * <p>Works as {@link #copy} for a file of at most 1 MiB, on a file system without hard links, and if the disk has no space for all
-     * unfinished copies.
+     * <p>Works as {@link #copy} for a file of at most 1 MiB, on a file system without hard links, and if the disk has
+     * no space for all unfinished copies.
      */
     default FileChange copyInBackground(FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {
@@ -178,10 +183,11 @@ public interface FileChange extends AutoCloseable {
     }
 
     /**
-     * Like {@link #copy}, but keeps the attributes and the creation time, and deletes the source. The change conflicts unless the
-     * source's path still has {@code source}. A move counts as a put and a delete.
+     * Like {@link #copy}, but keeps the attributes and the creation time, and deletes the source. The change conflicts
+     * unless the source's path still has {@code source}. A move counts as a put and a delete.
      *
-     * <p>The same change may give the source's path another file, so two moves can swap two files. The target may be below the source.
+     * <p>The same change may give the source's path another file, so two moves can swap two files. The target may be
+     * below the source.
      *
      * <p>A node that moves a large file with a hard link does not hash it again, so undetected damage moves with the
      * file.
@@ -192,8 +198,8 @@ public interface FileChange extends AutoCloseable {
     }
 
     /**
-     * Gives {@code target} the bytes of {@code parts}, one after another. Reads and verifies each part, and waits and fails as {@link
-     * #copy} does. The parts stay registered, unless the change also deletes them.
+     * Gives {@code target} the bytes of {@code parts}, one after another. Reads and verifies each part, and waits and
+     * fails as {@link #copy} does. The parts stay registered, unless the change also deletes them.
      *
      * @param parts at most {@value #MAX_PARTS}; a file may occur several times
      */
@@ -203,7 +209,8 @@ public interface FileChange extends AutoCloseable {
     }
 
     /**
-     * Replaces the attributes of a file that this change already puts, for example with a checksum that is known only after the bytes.
+     * Replaces the attributes of a file that this change already puts, for example with a checksum that is known only
+     * after the bytes.
      *
      * @throws IllegalArgumentException if the change does not put {@code path}
      */
@@ -215,8 +222,8 @@ public interface FileChange extends AutoCloseable {
     FileChange delete(FilePath path);
 
     /**
-     * Makes the change conflict unless {@code path} still has the given entry. The change must also put or delete {@code path}. Without
-     * this call, a put replaces any version, so that simple callers need no retry loop.
+     * Makes the change conflict unless {@code path} still has the given entry. The change must also put or delete
+     * {@code path}. Without this call, a put replaces any version, so that simple callers need no retry loop.
      *
      * @param present the expected entry; null if the path must be unregistered
      */
@@ -231,30 +238,31 @@ public interface FileChange extends AutoCloseable {
     /**
      * Sets the write quorum: the number of voters that must hold the bytes durably before the change is registered.
      * This node counts if it votes. With 1, losing this node's disk can lose the files until other nodes have fetched
-     * them. While a voter is being removed, and for up to a minute afterwards, 1 means 2 on that voter and on listeners.
+     * them. While a voter is being removed, and for up to a minute afterwards, 1 means 2 on that voter and on
+     * listeners.
      *
      * @param least at least 1. The default comes from the group's settings and is usually a majority
      */
     FileChange copies(int least);
 
     /**
-     * Commits the change, and waits until it is applied and its files are published on this node. If publishing takes longer than
-     * 30 s, for example on a full disk, the method returns anyway. Nor does it wait for a file that a later change has replaced or deleted.
-     * Use {@link FileReplication#awaitLocal} to wait for the files.
+     * Commits the change, and waits until it is applied and its files are published on this node. If publishing takes
+     * longer than 30 s, for example on a full disk, the method returns anyway. Nor does it wait for a file that a later
+     * change has replaced or deleted. Use {@link FileReplication#awaitLocal} to wait for the files.
      *
      * @return the entries of the put files directly after this change, in the order of the calls
      * @throws TooFewCopiesException if too few voters can hold the bytes. The change had no effect
      * @throws ChangeRefusedException if the change was rejected. It had no effect
-     * @throws OutcomeUnknownException if the outcome is not known yet, or if the change has taken effect, but this node has skipped it with a
-     *     snapshot that no longer shows its entries
+     * @throws OutcomeUnknownException if the outcome is not known yet, or if the change has taken effect, but this node
+     *     has skipped it with a snapshot that no longer shows its entries
      * @throws IllegalStateException if a file of {@link #create} is neither finished nor closed. The change stays open
      * @throws InterruptedException the change is then cancelled; see {@link FileReplication}
      */
     List<FileEntry> commit() throws IOException, StorageException, InterruptedException;
 
     /**
-     * Like {@link #commit}, but does not wait for the result. Blocks while the put files are made durable on this node, and while too many
-     * changes of this node are pending. The future can be cancelled; see {@link FileReplication}.
+     * Like {@link #commit}, but does not wait for the result. Blocks while the put files are made durable on this node,
+     * and while too many changes of this node are pending. The future can be cancelled; see {@link FileReplication}.
      */
     CompletableFuture<List<FileEntry>> commitAsync();
 

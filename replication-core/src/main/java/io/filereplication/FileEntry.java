@@ -13,7 +13,8 @@ import org.jspecify.annotations.Nullable;
  * the last change of any field.
  *
  * <p>A manifest has millions of entries. To save memory, an entry stores its digest and log positions as plain numbers,
- * and its attributes as one array, and creates the objects on demand. A log index must be below 2^47 and an ordinal below 2^16.
+ * and its attributes as one array, and creates the objects on demand. A log index must be below 2^47 and an ordinal
+ * below 2^16.
  */
 public final class FileEntry {
     private static final int INDEX_BITS = 47;

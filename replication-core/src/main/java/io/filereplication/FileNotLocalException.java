@@ -2,7 +2,10 @@ package io.filereplication;
 
 import java.io.IOException;
 
-/** The file is registered, but this node does not have its bytes yet or is still verifying them. Wait with {@code awaitLocal}. */
+/**
+ * The file is registered, but this node does not have its bytes yet or is still verifying them. Wait with
+ * {@code awaitLocal}.
+ */
 public final class FileNotLocalException extends IOException {
     private static final long serialVersionUID = 1L;
 

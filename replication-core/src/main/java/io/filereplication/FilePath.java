@@ -10,11 +10,12 @@ import org.jspecify.annotations.Nullable;
  * The path of a file in the cluster. Each node stores the file at this path below its storage root.
  *
  * <p>Rules:
+ *
  * <ul>
- * <li>relative, {@code /}-separated, well-formed Unicode
- * <li>1 to {@value #MAX_BYTES} UTF-8 bytes, and 1 to {@value #MAX_SEGMENT_BYTES} in each segment
- * <li>no {@code .} or {@code ..} segment, no backslash, no control character
- * <li>the first segment is not {@value #RESERVED_SEGMENT}
+ *   <li>relative, {@code /}-separated, well-formed Unicode
+ *   <li>1 to {@value #MAX_BYTES} UTF-8 bytes, and 1 to {@value #MAX_SEGMENT_BYTES} in each segment
+ *   <li>no {@code .} or {@code ..} segment, no backslash, no control character
+ *   <li>the first segment is not {@value #RESERVED_SEGMENT}
  * </ul>
  *
  * <p>A path that breaks a rule is rejected with {@link InvalidFilePathException}. Paths are never rewritten.
@@ -30,9 +31,9 @@ public final class FilePath implements Comparable<FilePath> {
     /** The directory below the storage root where the replication keeps its own files. */
     public static final String RESERVED_SEGMENT = ".filereplication";
     /**
-     * Begins the paths of a program's internal files, such as the parts of an upload. They are registered and replicated like other
-     * files, to every member whatever its filter. Listings, views and backups have them only if the requested prefix begins with this
-     * one, and they cause no {@link FileEvents}.
+     * Begins the paths of a program's internal files, such as the parts of an upload. They are registered and
+     * replicated like other files, to every member whatever its filter. Listings, views and backups have them only if
+     * the requested prefix begins with this one, and they cause no {@link FileEvents}.
      */
     public static final String HIDDEN_PREFIX = ".filereplication-hidden/";
 
@@ -148,7 +149,10 @@ public final class FilePath implements Comparable<FilePath> {
         return utf8.clone();
     }
 
-    /** Copies the UTF-8 bytes to the beginning of {@code target} and returns their number. Saves an array per path when millions are written. */
+    /**
+     * Copies the UTF-8 bytes to the beginning of {@code target} and returns their number. Saves an array per path when
+     * millions are written.
+     */
     public int copyUtf8To(byte[] target) {
         System.arraycopy(utf8, 0, target, 0, utf8.length);
         return utf8.length;
@@ -177,8 +181,8 @@ public final class FilePath implements Comparable<FilePath> {
     }
 
     /**
-     * Returns the smallest possible path below this one, where a search for files in this directory begins. The path need not
-     * be registered. Returns null if every path below this one would be too long.
+     * Returns the smallest possible path below this one, where a search for files in this directory begins. The path
+     * need not be registered. Returns null if every path below this one would be too long.
      */
     public @Nullable FilePath leastBelow() {
         if (utf8.length + 2 > MAX_BYTES) {

@@ -16,11 +16,11 @@ import org.jspecify.annotations.Nullable;
 /**
  * The client API of one node: puts, deletes, lists and reads the files of the cluster, and waits for their replication.
  *
- * <p>Works on every node, leader or not. Reads use this node's manifest and disk, which may lag behind the cluster. After
- * {@link #awaitCurrent}, reads show everything that was committed before that call.
+ * <p>Works on every node, leader or not. Reads use this node's manifest and disk, which may lag behind the cluster.
+ * After {@link #awaitCurrent}, reads show everything that was committed before that call.
  *
- * <p>No read shows a part of a change. Methods that take a prefix skip the files below {@link FilePath#HIDDEN_PREFIX}, unless the prefix
- * begins with it.
+ * <p>No read shows a part of a change. Methods that take a prefix skip the files below {@link FilePath#HIDDEN_PREFIX},
+ * unless the prefix begins with it.
  *
  * <p><b>Durability:</b> when a put returns, a quorum of the voters holds the bytes durably, and the log entry is
  * committed. Losing any minority of the disks loses nothing. {@link FileChange#copies} sets another write quorum.
@@ -32,43 +32,48 @@ import org.jspecify.annotations.Nullable;
  *       completes when the node closes, at the latest.
  *   <li><b>A call that can never succeed fails at once,</b> and names the cause: this node is closed, is drained, has
  *       learned that it is no longer a member and does not join again, or has removed the group.
- *   <li><b>A write that was never sent says that it had no effect,</b> with {@link ChangeRefusedException} or {@link
- *       TooFewCopiesException}. It fails with {@link OutcomeUnknownException} only if the log may have the change. If
- *       the node closes before it knows more, {@link OutcomeUnknownException#later} fails, and says how to find out.
+ *   <li><b>A write that was never sent says that it had no effect,</b> with {@link ChangeRefusedException} or
+ *       {@link TooFewCopiesException}. It fails with {@link OutcomeUnknownException} only if the log may have the
+ *       change. If the node closes before it knows more, {@link OutcomeUnknownException#later} fails, and says how to
+ *       find out.
  *   <li><b>The callbacks of futures never run on a thread that the node needs.</b> They may block, and may call this
  *       object. A callback can wait for a chain of any length that it has started, if its stages do not block.
  * </ol>
  *
  * <p><b>Threads:</b> thread-safe. A {@link ManifestListener} must not call a blocking method, because it would
  * deadlock: such a call throws {@link IllegalStateException}. A group runs 256 callbacks at once, and has a reserve of
- * 256 threads for the calls that your threads make meanwhile. The chains of callbacks have threads of their own,
- * down to four levels of callbacks that start other blocking callbacks.
- * A stage on another executor counts as your thread, except in {@code thenComposeAsync} of a future from this API.
- * Further callbacks wait in the heap, including those of {@link FollowedViews#onNewView}, so a callback must not wait
- * for an unrelated one. After 30 s without a free thread, the node reports {@link Problem.Code#CALLBACKS_STALLED}.
- * Replication, views and timeouts continue. Meanwhile {@code get} and {@code join} of a returned future still end in
- * time, but may run that future's callbacks on the calling thread.
+ * 256 threads for the calls that your threads make meanwhile. The chains of callbacks have threads of their own, down
+ * to four levels of callbacks that start other blocking callbacks. A stage on another executor counts as your thread,
+ * except in {@code thenComposeAsync} of a future from this API. Further callbacks wait in the heap, including those of
+ * {@link FollowedViews#onNewView}, so a callback must not wait for an unrelated one. After 30 s without a free thread,
+ * the node reports {@link Problem.Code#CALLBACKS_STALLED}. Replication, views and timeouts continue. Meanwhile
+ * {@code get} and {@code join} of a returned future still end in time, but may run that future's callbacks on the
+ * calling thread.
  *
  * <p><b>Errors:</b> {@link StorageException} reports a problem with this node's disk, or that the node has closed it.
  *
- * <p><b>Cancelling:</b> to give up a put, a delete or a commit, cancel its future or interrupt its blocking call. The change has no effect unless
- * this node has already sent it to the log. If so, it may still take effect, with the usual durability, but never after a change that this node
- * begins later. A cancelled future does not tell which case applies. A cancelled {@link #registerTreeAsync} finishes the files that it has begun.
+ * <p><b>Cancelling:</b> to give up a put, a delete or a commit, cancel its future or interrupt its blocking call. The
+ * change has no effect unless this node has already sent it to the log. If so, it may still take effect, with the usual
+ * durability, but never after a change that this node begins later. A cancelled future does not tell which case
+ * applies. A cancelled {@link #registerTreeAsync} finishes the files that it has begun.
  *
  * <p>A program may implement this interface in its tests. Methods that later versions add have defaults.
  */
 public interface FileReplication {
     /**
-     * Puts {@code source} into the cluster as {@code path}, and replaces the file that is registered there. Readers see the old
-     * version until Raft has committed the new one. Blocks until the file is registered, and then up to 30 s until it is
-     * published here; see {@link FileChange#commit}.
+     * Puts {@code source} into the cluster as {@code path}, and replaces the file that is registered there. Readers see
+     * the old version until Raft has committed the new one. Blocks until the file is registered, and then up to 30 s
+     * until it is published here; see {@link FileChange#commit}.
      *
      * <p>No program may write to the source meanwhile; see {@link FileChange#put(FilePath, Path, Attributes)}.
      */
     FileEntry put(FilePath path, Path source, Attributes attributes)
             throws IOException, StorageException, InterruptedException;
 
-    /** Like {@link #put(FilePath, Path, Attributes)}, but reads the bytes from a channel up to its end. Does not close the channel. */
+    /**
+     * Like {@link #put(FilePath, Path, Attributes)}, but reads the bytes from a channel up to its end. Does not close
+     * the channel.
+     */
     FileEntry put(FilePath path, ReadableByteChannel source, Attributes attributes)
             throws IOException, StorageException, InterruptedException;
 
@@ -90,13 +95,15 @@ public interface FileReplication {
     FileChange change();
 
     /**
-     * Commits and closes a change that was made from reads without {@link #awaitCurrent}, if {@code condition} is true on the current
-     * manifest. This is faster than waiting before those reads, because the round trip runs beside the replication of the bytes. Blocks like
-     * {@link FileChange#commitAsync}. A change that is committed after the check goes unnoticed: only {@link FileChange#expect} is atomic.
-     * A later change of the same caller can overtake this one, unless the caller waits for the result.
+     * Commits and closes a change that was made from reads without {@link #awaitCurrent}, if {@code condition} is true
+     * on the current manifest. This is faster than waiting before those reads, because the round trip runs beside the
+     * replication of the bytes. Blocks like {@link FileChange#commitAsync}. A change that is committed after the check
+     * goes unnoticed: only {@link FileChange#expect} is atomic. A later change of the same caller can overtake this
+     * one, unless the caller waits for the result.
      *
      * @param condition called at most once, on a thread of the plugin. It may read the manifest, and must not block
-     * @return fails with a {@link ChangeRefusedException}: {@code CONFLICT} if the condition is false, {@code NOT_SENT} without a quorum
+     * @return fails with a {@link ChangeRefusedException}: {@code CONFLICT} if the condition is false, {@code NOT_SENT}
+     *     without a quorum
      */
     default CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
         return awaitCurrent()
@@ -150,17 +157,18 @@ public interface FileReplication {
 
     /**
      * Returns up to {@code limit} entries of this node's manifest whose paths begin with {@code prefix} and come after
-     * {@code after} (null: from the start). The entries are those of one log index, in the order of the paths' UTF-8 bytes.
-     * The limit has no maximum, so a shorter result is complete.
+     * {@code after} (null: from the start). The entries are those of one log index, in the order of the paths' UTF-8
+     * bytes. The limit has no maximum, so a shorter result is complete.
      */
     List<FileEntry> list(String prefix, @Nullable FilePath after, int limit);
 
     /**
-     * Like {@link #list(String, FilePath, int)}, but returns only the first file of each directory below {@code prefix}, and does not
-     * scan the others. With the files {@code a/1}, {@code a/b/1}, {@code a/b/2} and {@code a/c}, {@code list("a/", "/", "", 10)} returns
-     * {@code a/1}, {@code a/b/1} and {@code a/c}.
+     * Like {@link #list(String, FilePath, int)}, but returns only the first file of each directory below
+     * {@code prefix}, and does not scan the others. With the files {@code a/1}, {@code a/b/1}, {@code a/b/2} and
+     * {@code a/c}, {@code list("a/", "/", "", 10)} returns {@code a/1}, {@code a/b/1} and {@code a/c}.
      *
-     * @param delimiter any text. Its first occurrence after the prefix ends the name of a directory. Empty: returns all files
+     * @param delimiter any text. Its first occurrence after the prefix ends the name of a directory. Empty: returns all
+     *     files
      * @param after any text; empty: from the start. If it lies in a directory or names one, that directory is skipped
      */
     default List<FileEntry> list(String prefix, String delimiter, String after, int limit) {
@@ -168,7 +176,8 @@ public interface FileReplication {
     }
 
     /**
-     * Opens this node's copy of {@code path} for reading. The open file keeps showing the same version until it is closed.
+     * Opens this node's copy of {@code path} for reading. The open file keeps showing the same version until it is
+     * closed.
      *
      * @throws FileNotRegisteredException if the manifest has no such file
      * @throws FileNotLocalException if this node does not have the bytes yet
@@ -176,8 +185,8 @@ public interface FileReplication {
     OpenFile open(FilePath path) throws IOException, StorageException;
 
     /**
-     * Opens this node's copy of exactly this content. A file that was replaced or deleted meanwhile can be opened while this node keeps
-     * its bytes.
+     * Opens this node's copy of exactly this content. A file that was replaced or deleted meanwhile can be opened while
+     * this node keeps its bytes.
      *
      * @throws FileNotLocalException if this node does not have the bytes
      */
@@ -193,9 +202,9 @@ public interface FileReplication {
     }
 
     /**
-     * Creates a directory with the files of the manifest at one log index: those whose paths begin with {@code prefix}, except
-     * the files that this node's {@link ReplicationFilter} excludes. Later puts and deletes do not change the directory. The files
-     * are hard links under the same paths.
+     * Creates a directory with the files of the manifest at one log index: those whose paths begin with {@code prefix},
+     * except the files that this node's {@link ReplicationFilter} excludes. Later puts and deletes do not change the
+     * directory. The files are hard links under the same paths.
      *
      * <p>The index is one that this node applies during the call; call {@link #awaitCurrent} first to see all committed
      * changes. Blocks until the files of that index are on this node. This node fetches them even if later changes
@@ -208,8 +217,8 @@ public interface FileReplication {
      * registered, or until a scan has repaired the path.
      *
      * @param directory must not exist yet; outside the storage root, on the same file system
-     * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is missing, this
-     *     node has not reached a leader since its start, or it has unregistered files of another history
+     * @throws StorageException of the kind {@link StorageException.Kind#BUSY} if, after {@code timeout}, a file is
+     *     missing, this node has not reached a leader since its start, or it has unregistered files of another history
      */
     default View view(String prefix, Path directory, Duration timeout) throws StorageException, InterruptedException {
         throw new UnsupportedOperationException("a view with its log index");
@@ -236,11 +245,11 @@ public interface FileReplication {
     int view(String prefix, Path directory) throws StorageException;
 
     /**
-     * Keeps a {@linkplain #view(String, Path, Duration) view} of {@code prefix} up to date until the result is closed. Does not wait for the
-     * first view.
+     * Keeps a {@linkplain #view(String, Path, Duration) view} of {@code prefix} up to date until the result is closed.
+     * Does not wait for the first view.
      *
-     * <p>The views are in a new subdirectory of {@code directory}, so several callers and processes may name the same one. This call
-     * deletes the subdirectories that killed processes have left there, and nothing else.
+     * <p>The views are in a new subdirectory of {@code directory}, so several callers and processes may name the same
+     * one. This call deletes the subdirectories that killed processes have left there, and nothing else.
      *
      * @param directory is created if necessary; outside the storage root, on the same file system
      * @throws StorageException if no directory can be created there
@@ -256,26 +265,28 @@ public interface FileReplication {
     long lastSwitch();
 
     /**
-     * Completes when this node has applied everything that was committed before this call. Reads after that are linearizable,
-     * whatever Ratis's read option is. Costs one round trip to a quorum, which concurrent calls share. During an election, with members
-     * of 0.2.0 or older, and with a manifest inside the application's state machine, it costs a log entry. Without a quorum it fails with
-     * {@link ChangeRefusedException} after about 30 s.
+     * Completes when this node has applied everything that was committed before this call. Reads after that are
+     * linearizable, whatever Ratis's read option is. Costs one round trip to a quorum, which concurrent calls share.
+     * During an election, with members of 0.2.0 or older, and with a manifest inside the application's state machine,
+     * it costs a log entry. Without a quorum it fails with {@link ChangeRefusedException} after about 30 s.
      */
     CompletableFuture<Void> awaitCurrent();
 
     /**
-     * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it. This node pulls
-     * the file before those that nobody waits for, and hashes it again if another program has touched it. Fails with
-     * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link ChangeRefusedException} if
-     * the file is missing on a node that has left the group. Closing the node cancels the future.
+     * Completes when a verified copy of {@code path} is on this node's disk, and {@link #open(FileEntry)} accepts it.
+     * This node pulls the file before those that nobody waits for, and hashes it again if another program has touched
+     * it. Fails with {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with
+     * {@link ChangeRefusedException} if the file is missing on a node that has left the group. Closing the node cancels
+     * the future.
      */
     CompletableFuture<FileEntry> awaitLocal(FilePath path, Duration timeout);
 
     /**
      * Completes when {@code copies} voters hold the file durably. They may not have published it yet. Fails with
-     * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link TooFewCopiesException} if too few
-     * voters want the file. A node that is closed or has left the group fails it with {@link ChangeRefusedException}.
-     * If the file is deleted or replaced, the call waits for a member only as long as a put does.
+     * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link TooFewCopiesException} if
+     * too few voters want the file. A node that is closed or has left the group fails it with
+     * {@link ChangeRefusedException}. If the file is deleted or replaced, the call waits for a member only as long as a
+     * put does.
      *
      * @param copies 0 or less means a majority
      */
@@ -305,24 +316,25 @@ public interface FileReplication {
     }
 
     /**
-     * Returns the deleted files that {@link FileChange#restore} can register again: they are in this node's trash,
-     * and their paths are unregistered. Sorted by path, then by the time of the delete.
+     * Returns the deleted files that {@link FileChange#restore} can register again: they are in this node's trash, and
+     * their paths are unregistered. Sorted by path, then by the time of the delete.
      *
-     * <p>Until an operator accepts a manifest of another history, the list also has the files of the former history that this
-     * manifest has replaced here. To restore such a file, call {@link FileChange#expect} with the registered entry after
-     * {@link FileChange#restore}.
+     * <p>Until an operator accepts a manifest of another history, the list also has the files of the former history
+     * that this manifest has replaced here. To restore such a file, call {@link FileChange#expect} with the registered
+     * entry after {@link FileChange#restore}.
      *
-     * <p>A file stays in the trash for {@code file.replication.trash.time}, a day by default. The oldest files leave earlier if the trash
-     * exceeds {@code file.replication.trash.size} or a new file needs the space. Hidden files and the old paths of moves never enter it.
+     * <p>A file stays in the trash for {@code file.replication.trash.time}, a day by default. The oldest files leave
+     * earlier if the trash exceeds {@code file.replication.trash.size} or a new file needs the space. Hidden files and
+     * the old paths of moves never enter it.
      *
      * @throws IllegalStateException if this node is closed
      */
     List<DeletedFile> deleted(String prefix);
 
     /**
-     * Returns the earlier versions, deleted or replaced, of the paths that begin with {@code prefix}, if they are in this node's
-     * trash; see {@link #deleted}. Sorted by path, then by the time at which they lost the path. A content that a path had several times is listed once, and
-     * the present content is not listed.
+     * Returns the earlier versions, deleted or replaced, of the paths that begin with {@code prefix}, if they are in
+     * this node's trash; see {@link #deleted}. Sorted by path, then by the time at which they lost the path. A content
+     * that a path had several times is listed once, and the present content is not listed.
      *
      * <pre>{@code
      * change.restore(version).expect(path, files.get(path)).commit();
@@ -335,14 +347,17 @@ public interface FileReplication {
     }
 
     /**
-     * Deletes the deleted and replaced versions of a file, or of all files below a directory, for good on every member. This includes
-     * everything that was deleted or replaced before the call, also on a member that lags. No file that is deleted after the return is
-     * affected. Views and backups keep their copies, and Raft's logs keep paths and attributes.
+     * Deletes the deleted and replaced versions of a file, or of all files below a directory, for good on every member.
+     * This includes everything that was deleted or replaced before the call, also on a member that lags. No file that
+     * is deleted after the return is affected. Views and backups keep their copies, and Raft's logs keep paths and
+     * attributes.
      *
-     * <p>Blocks until each member has finished or has been silent for 5 s. Millions of files take minutes. Without a quorum, the members
-     * free what they can, and no result is complete. After an interrupt, members may still begin for 5 s.
+     * <p>Blocks until each member has finished or has been silent for 5 s. Millions of files take minutes. Without a
+     * quorum, the members free what they can, and no result is complete. After an interrupt, members may still begin
+     * for 5 s.
      *
-     * @param path a file or a directory; with a '/' at its end, only a directory. {@code shop} never includes {@code shop-archive/}
+     * @param path a file or a directory; with a '/' at its end, only a directory. {@code shop} never includes
+     *     {@code shop-archive/}
      * @return the result of each member, sorted by id. Check {@link EmptiedTrash#isComplete} for all of them
      * @throws InvalidFilePathException if {@code path} is no path, for example empty or "/"
      */
@@ -356,8 +371,9 @@ public interface FileReplication {
     }
 
     /**
-     * Passes each unregistered file below the storage root whose path begins with {@code prefix} to {@code each}, in no order.
-     * Skips links, names that no registered file can have, and directories that it cannot read, which it logs. Scans the disk, and does not collect the paths in memory.
+     * Passes each unregistered file below the storage root whose path begins with {@code prefix} to {@code each}, in no
+     * order. Skips links, names that no registered file can have, and directories that it cannot read, which it logs.
+     * Scans the disk, and does not collect the paths in memory.
      */
     void unregistered(String prefix, Consumer<FilePath> each) throws StorageException;
 }

@@ -9,10 +9,11 @@ import java.util.Objects;
  * @param sha256 digest of the whole file
  * @param attributes input for the filters of the other nodes
  * @param mayTrust true if the holder may promise a registered file with this content without hashing it
- * @param isUpload true if a client still sends the file, so that the member only prefetches it. {@code sha256} is then the id of the upload, and
- *     {@code sizeBytes} counts the bytes that can be fetched
- * @param putAt names the put, by the time on its origin's clock. A holder's hash counts only for an entry with this origin and this creation
- *     time. The times are compared for equality, so the clocks need not agree. {@link Instant#EPOCH} if the request names no put
+ * @param isUpload true if a client still sends the file, so that the member only prefetches it. {@code sha256} is then
+ *     the id of the upload, and {@code sizeBytes} counts the bytes that can be fetched
+ * @param putAt names the put, by the time on its origin's clock. A holder's hash counts only for an entry with this
+ *     origin and this creation time. The times are compared for equality, so the clocks need not agree.
+ *     {@link Instant#EPOCH} if the request names no put
  */
 @Internal
 public record FileToHold(
@@ -42,7 +43,10 @@ public record FileToHold(
         this(path, sha256, sizeBytes, attributes, false);
     }
 
-    /** Returns this request for a move, a copy or a registered file. A small file is still hashed, which costs less than a request that an old member rejects. */
+    /**
+     * Returns this request for a move, a copy or a registered file. A small file is still hashed, which costs less than
+     * a request that an old member rejects.
+     */
     @Internal
     public FileToHold trusting() {
         return withTrust(sizeBytes > PrefixDigests.CHUNK_BYTES);

@@ -4,7 +4,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 
 /**
- * The newest {@linkplain FileReplication#view view} of a prefix, for readers in this process. See {@link FileReplication#follow}.
+ * The newest {@linkplain FileReplication#view view} of a prefix, for readers in this process. See
+ * {@link FileReplication#follow}.
  *
  * <pre>{@code
  * try (FollowedViews.Lease lease = sales.acquire(Duration.ofSeconds(30))) {
@@ -12,13 +13,14 @@ import java.time.Duration;
  * }
  * }</pre>
  *
- * <p>A new view is made in the background when the files with the prefix have changed and are on this node. It may combine many changes.
- * A view never changes while it has a lease. Once it is replaced and all its leases are closed, its directory is deleted, or renamed and reused
- * for a later view. While leases keep {@value #MAX_VIEWS} views, no new one is made.
+ * <p>A new view is made in the background when the files with the prefix have changed and are on this node. It may
+ * combine many changes. A view never changes while it has a lease. Once it is replaced and all its leases are closed,
+ * its directory is deleted, or renamed and reused for a later view. While leases keep {@value #MAX_VIEWS} views, no new
+ * one is made.
  *
- * <p>The last view keeps serving while the node is behind, has no leader or is closed, and while the disk rejects new views. A failure
- * is logged and retried. The delay counts in the node's {@code stale_seconds}, and a failure that lasts for 10 s is the
- * problem {@link Problem.Code#VIEWS_STALLED}.
+ * <p>The last view keeps serving while the node is behind, has no leader or is closed, and while the disk rejects new
+ * views. A failure is logged and retried. The delay counts in the node's {@code stale_seconds}, and a failure that
+ * lasts for 10 s is the problem {@link Problem.Code#VIEWS_STALLED}.
  *
  * <p><b>A full disk</b> is the one exception, because the last view keeps the space of deleted files. The node gives up
  * that view if it has a leader, and all missing files then fit. Readers wait for the next view. To let the open leases
@@ -44,9 +46,10 @@ public interface FollowedViews extends AutoCloseable {
      * full disk. Does no I/O. The view may still lack a change that has just been committed: {@link #acquireCurrent}
      * waits for it.
      *
-     * @throws StorageException if there is no view. The kind is {@link StorageException.Kind#BUSY} after {@code timeout}, and the message
-     *     names the obstacle. A failure of the disk and a closed or removed node are reported at once. The kind is {@link StorageException.Kind#NO_LINKS} if the
-     *     view is empty only because the directory can have no links to the files
+     * @throws StorageException if there is no view. The kind is {@link StorageException.Kind#BUSY} after
+     *     {@code timeout}, and the message names the obstacle. A failure of the disk and a closed or removed node are
+     *     reported at once. The kind is {@link StorageException.Kind#NO_LINKS} if the view is empty only because the
+     *     directory can have no links to the files
      * @throws IllegalStateException after {@link #close}
      */
     Lease acquire(Duration timeout) throws StorageException, InterruptedException;
@@ -66,17 +69,17 @@ public interface FollowedViews extends AutoCloseable {
     }
 
     /**
-     * Adds a callback that runs after each new view, and once for the view that exists already. It can {@link #acquire} that view or a newer
-     * one, for example to reopen a searcher.
+     * Adds a callback that runs after each new view, and once for the view that exists already. It can {@link #acquire}
+     * that view or a newer one, for example to reopen a searcher.
      *
-     * <p>The callback runs on a thread of the node, one call at a time. It may block and may call every method: views are made meanwhile,
-     * and one more call follows for all of them. An exception is logged.
+     * <p>The callback runs on a thread of the node, one call at a time. It may block and may call every method: views
+     * are made meanwhile, and one more call follows for all of them. An exception is logged.
      */
     void onNewView(Runnable callback);
 
     /**
-     * Stops following, and deletes the views. A view with an open lease stays until that lease is closed. No callback begins afterwards,
-     * and a running one is not awaited. Idempotent.
+     * Stops following, and deletes the views. A view with an open lease stays until that lease is closed. No callback
+     * begins afterwards, and a running one is not awaited. Idempotent.
      */
     @Override
     void close();

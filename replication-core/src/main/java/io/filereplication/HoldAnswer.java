@@ -6,7 +6,8 @@ import java.util.Locale;
  * A member's response to a hold request, for one file.
  *
  * @param round the manifest round in which the member promised to hold the bytes; 0 without a promise
- * @param receivedBytes number of bytes that the member has; the file's size if it holds the file. See also {@link #queued}
+ * @param receivedBytes number of bytes that the member has; the file's size if it holds the file. See also
+ *     {@link #queued}
  */
 @Internal
 public record HoldAnswer(State state, long round, long receivedBytes) {
@@ -53,7 +54,10 @@ public record HoldAnswer(State state, long round, long receivedBytes) {
         return new HoldAnswer(State.HELD, round, sizeBytes);
     }
 
-    /** The file waits behind others. The member makes progress as long as {@code allReceivedBytes}, its count for all files, grows. */
+    /**
+     * The file waits behind others. The member makes progress as long as {@code allReceivedBytes}, its count for all
+     * files, grows.
+     */
     @Internal
     public static HoldAnswer queued(long allReceivedBytes) {
         return new HoldAnswer(State.BUSY, 0, allReceivedBytes);

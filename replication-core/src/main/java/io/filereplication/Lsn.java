@@ -1,7 +1,8 @@
 package io.filereplication;
 
 /**
- * A position in the Raft log: the index of an entry and the ordinal of an operation in it. Totally ordered, never reused.
+ * A position in the Raft log: the index of an entry and the ordinal of an operation in it. Totally ordered, never
+ * reused.
  *
  * @param index Raft log index, at least 0
  * @param ordinal place of the operation in the log entry, counted from 0

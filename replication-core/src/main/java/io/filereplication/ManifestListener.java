@@ -5,15 +5,15 @@ import java.util.List;
 /**
  * Receives the changes of the manifest in log order.
  *
- * <p>The thread that applies the log calls these methods. An implementation must return at once, do
- * no I/O and take no lock that is held across I/O. The caller logs and counts exceptions and then continues.
+ * <p>The thread that applies the log calls these methods. An implementation must return at once, do no I/O and take no
+ * lock that is held across I/O. The caller logs and counts exceptions and then continues.
  */
 public interface ManifestListener {
     /**
      * One change was applied. Not called for a change that only touched attributes.
      *
-     * @param at log position of the change's first operation. It is later than the versions of {@code deletes} and earlier than
-     *     any later registration of their paths.
+     * @param at log position of the change's first operation. It is later than the versions of {@code deletes} and
+     *     earlier than any later registration of their paths.
      * @param puts entries with new content: first registered, or changed
      * @param deletes the removed entries, as they were before
      */
@@ -31,6 +31,9 @@ public interface ManifestListener {
     /** A change gave a file other attributes, and left its content as it was. */
     default void attributesChanged(FileEntry entry) {}
 
-    /** An installed snapshot replaced the manifest. {@link #changed} is not called for the differences. The view already shows the new manifest. */
+    /**
+     * An installed snapshot replaced the manifest. {@link #changed} is not called for the differences. The view already
+     * shows the new manifest.
+     */
     void replaced();
 }

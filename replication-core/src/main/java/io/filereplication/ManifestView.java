@@ -12,19 +12,22 @@ import org.jspecify.annotations.Nullable;
  */
 public interface ManifestView {
     /**
-     * Id of this log history, or null before the first writer session was opened. Versions and log indexes of another history
-     * must not be compared with this one.
+     * Id of this log history, or null before the first writer session was opened. Versions and log indexes of another
+     * history must not be compared with this one.
      */
     @Nullable
     UUID history();
 
     /**
-     * The current round. A member that promised in a round to hold bytes holds them until that round ends. The listeners are notified of all
-     * changes of a round before this method returns a later one.
+     * The current round. A member that promised in a round to hold bytes holds them until that round ends. The
+     * listeners are notified of all changes of a round before this method returns a later one.
      */
     long round();
 
-    /** Returns the entry at {@code path}, or null. The result is at least as new as {@link #appliedIndex()} was before this call. */
+    /**
+     * Returns the entry at {@code path}, or null. The result is at least as new as {@link #appliedIndex()} was before
+     * this call.
+     */
     @Nullable
     FileEntry get(FilePath path);
 
@@ -35,9 +38,9 @@ public interface ManifestView {
     long appliedIndex();
 
     /**
-     * Returns at most {@code limit} entries after the path {@code after}, in path order. Null starts at the first entry.
-     * Any page may be shorter than the limit, so only an empty page is the end. An entry that exists during the whole
-     * iteration is never skipped.
+     * Returns at most {@code limit} entries after the path {@code after}, in path order. Null starts at the first
+     * entry. Any page may be shorter than the limit, so only an empty page is the end. An entry that exists during the
+     * whole iteration is never skipped.
      */
     List<FileEntry> page(@Nullable FilePath after, int limit);
 

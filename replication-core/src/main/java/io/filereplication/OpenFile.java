@@ -4,8 +4,8 @@ import java.nio.ByteBuffer;
 
 /**
  * A complete file opened for reading. It shows the same content while it is open, even if its path is replaced or
- * removed. Reads are positional and thread-safe. An interrupt fails only the reads of the interrupted thread, with {@link
- * StorageException.Kind#INTERRUPTED}. Only {@link #close} releases the descriptor and the disk space.
+ * removed. Reads are positional and thread-safe. An interrupt fails only the reads of the interrupted thread, with
+ * {@link StorageException.Kind#INTERRUPTED}. Only {@link #close} releases the descriptor and the disk space.
  */
 public interface OpenFile extends AutoCloseable {
     FilePath path();

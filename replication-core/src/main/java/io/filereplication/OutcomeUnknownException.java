@@ -5,7 +5,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
-/** The outcome of the change is not known yet. The change may have taken effect, or may still do so, but at most once. */
+/**
+ * The outcome of the change is not known yet. The change may have taken effect, or may still do so, but at most once.
+ */
 public final class OutcomeUnknownException extends IOException {
     private static final long serialVersionUID = 1L;
 

@@ -14,11 +14,13 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The map of {@link Attributes}, backed by one byte array. A {@link FileEntry} stores only that array: 80 bytes of heap for an MD5 and a
- * content type, where a tree of strings needs about 450. The array is never written to a disk or to the network.
+ * The map of {@link Attributes}, backed by one byte array. A {@link FileEntry} stores only that array: 80 bytes of heap
+ * for an MD5 and a content type, where a tree of strings needs about 450. The array is never written to a disk or to
+ * the network.
  *
- * <p>Each attribute is its key, {@link #END}, a count, that many bytes for the pairs of hexadecimal digits that begin the value, and the
- * rest of the value. {@link #END} also separates the attributes. Equal maps have equal arrays. Immutable.
+ * <p>Each attribute is its key, {@link #END}, a count, that many bytes for the pairs of hexadecimal digits that begin
+ * the value, and the rest of the value. {@link #END} also separates the attributes. Equal maps have equal arrays.
+ * Immutable.
  */
 @SuppressWarnings("JdkObsolete") // The API has a SortedMap.
 final class PackedAttributes extends AbstractMap<String, String> implements SortedMap<String, String> {

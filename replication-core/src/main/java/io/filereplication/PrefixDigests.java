@@ -7,11 +7,11 @@ import org.jspecify.annotations.Nullable;
 /**
  * The SHA-256 of a file up to the end of each chunk. The last digest is that of the whole file.
  *
- * <p>With these digests, a receiver checks every chunk in a single hash pass, and a sender authenticates a chunk without
- * hashing it.
+ * <p>With these digests, a receiver checks every chunk in a single hash pass, and a sender authenticates a chunk
+ * without hashing it.
  *
- * <p>A file of {@code n} bytes has {@code ceil(n / CHUNK_BYTES)} chunks; an empty file has none. Immutable. Uses 32 bytes of
- * heap per MiB of file.
+ * <p>A file of {@code n} bytes has {@code ceil(n / CHUNK_BYTES)} chunks; an empty file has none. Immutable. Uses 32
+ * bytes of heap per MiB of file.
  */
 public final class PrefixDigests {
     /** Chunk size in bytes, fixed by protocol version 1. Only the last chunk of a file is shorter. */

@@ -7,15 +7,18 @@ import java.security.MessageDigest;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A running SHA-256 of a file that also records the digest at each chunk boundary. One pass yields
- * the digest of the whole file and its {@link PrefixDigests}.
+ * A running SHA-256 of a file that also records the digest at each chunk boundary. One pass yields the digest of the
+ * whole file and its {@link PrefixDigests}.
  *
  * <p>Not thread-safe. Each pull, put or verification has its own hasher.
  */
 @Internal
 public final class PrefixHasher {
     private static final int PIECE_BYTES = 16 * 1024;
-    /** Direct memory is copied here to be hashed. Otherwise, the JDK allocates an array for each file, and copies that array at each digest. */
+    /**
+     * Direct memory is copied here to be hashed. Otherwise, the JDK allocates an array for each file, and copies that
+     * array at each digest.
+     */
     private static final ThreadLocal<byte[]> PIECE = ThreadLocal.withInitial(() -> new byte[PIECE_BYTES]);
 
     private final MessageDigest running = Sha256.newDigest();

@@ -10,8 +10,8 @@ import java.util.TreeMap;
 import java.util.stream.Collectors;
 
 /**
- * A reason why a node or its group does not work normally. Programs decide by the code and the facts, and people read the sentence,
- * whose words can change with every version.
+ * A reason why a node or its group does not work normally. Programs decide by the code and the facts, and people read
+ * the sentence, whose words can change with every version.
  *
  * <pre>{@code
  * Code.DISK_FULL.problem("3 missing files do not fit on this disk: free some space").with("files", 3)
@@ -22,8 +22,8 @@ import java.util.stream.Collectors;
  */
 public record Problem(Code code, Map<String, String> facts, String sentence) {
     /**
-     * The kinds of problems, each with its section of the runbook. "Problem codes" in docs/runbook.md explains them. Names never
-     * change. Later versions may add codes, so a {@code switch} needs a default case.
+     * The kinds of problems, each with its section of the runbook. "Problem codes" in docs/runbook.md explains them.
+     * Names never change. Later versions may add codes, so a {@code switch} needs a default case.
      */
     public enum Code {
         NO_LEADER("there-is-no-leader"),
@@ -68,7 +68,10 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         VIEWS_STALLED("followed-views-do-not-advance"),
         CALLBACKS_STALLED("callbacks-get-no-thread"),
         APPLICATION_GROUP_CLOSED("ratis-has-closed-the-group-of-the-application"),
-        /** The problem is the application's own, or its member has release 0.3.0 or older, or a code that this build does not know. */
+        /**
+         * The problem is the application's own, or its member has release 0.3.0 or older, or a code that this build
+         * does not know.
+         */
         UNKNOWN("problem-codes");
 
         private final String section;

@@ -26,7 +26,10 @@ public final class Sha256 {
         this(bytes.getLong(), bytes.getLong(), bytes.getLong(), bytes.getLong());
     }
 
-    /** Creates a digest from four big-endian words. For callers that store millions of digests without an object for each. */
+    /**
+     * Creates a digest from four big-endian words. For callers that store millions of digests without an object for
+     * each.
+     */
     Sha256(long word0, long word1, long word2, long word3) {
         this.word0 = word0;
         this.word1 = word1;
@@ -42,7 +45,9 @@ public final class Sha256 {
         return new Sha256(ByteBuffer.wrap(digest));
     }
 
-    /** Reads the next 32 bytes of {@code source}. Throws {@link java.nio.BufferUnderflowException} if there are fewer. */
+    /**
+     * Reads the next 32 bytes of {@code source}. Throws {@link java.nio.BufferUnderflowException} if there are fewer.
+     */
     public static Sha256 read(ByteBuffer source) {
         ByteBuffer bytes = source.slice(source.position(), source.remaining());
         Sha256 digest = new Sha256(bytes);
@@ -61,7 +66,9 @@ public final class Sha256 {
         return of(HexFormat.of().parseHex(hex));
     }
 
-    /** Creates a SHA-256 of the JDK, which uses the processor's instructions. Bouncy Castle's is several times slower. */
+    /**
+     * Creates a SHA-256 of the JDK, which uses the processor's instructions. Bouncy Castle's is several times slower.
+     */
     public static MessageDigest newDigest() {
         try {
             return (MessageDigest) FRESH.clone();

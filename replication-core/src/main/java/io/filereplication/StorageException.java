@@ -17,17 +17,23 @@ public final class StorageException extends Exception {
         /** The disk is full. Smaller files may still fit. */
         NO_ROOM,
         /**
-         * The path is blocked, for example by a symbolic link, a mount point, or a directory without write permission. An operator must remove
-         * the obstacle.
+         * The path is blocked, for example by a symbolic link, a mount point, or a directory without write permission.
+         * An operator must remove the obstacle.
          */
         IN_THE_WAY,
-        /** The limit of concurrent puts is reached, another thread writes the same file, or another node uses the storage root. Retry soon. */
+        /**
+         * The limit of concurrent puts is reached, another thread writes the same file, or another node uses the
+         * storage root. Retry soon.
+         */
         BUSY,
         /** The calling thread was interrupted. The file itself may be fine. */
         INTERRUPTED,
         /** The file system does not support a hard link to this file. */
         NO_LINKS,
-        /** Another program changed the file while it was read. Nothing was registered. Retry when the other program has finished. */
+        /**
+         * Another program changed the file while it was read. Nothing was registered. Retry when the other program has
+         * finished.
+         */
         CHANGED
     }
 

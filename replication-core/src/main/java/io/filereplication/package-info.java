@@ -7,8 +7,8 @@
  * <p><b>Place in the flow:</b> the entry point. Every other package depends on this one; this one depends on none of
  * them.
  *
- * <p>{@code FileReplication} and {@code FileChange} are interfaces that do not know Ratis. So a program's tests can replace them, and only
- * its start code depends on Ratis.
+ * <p>{@code FileReplication} and {@code FileChange} are interfaces that do not know Ratis. So a program's tests can
+ * replace them, and only its start code depends on Ratis.
  *
  * <p><b>Invariant:</b> values are validated when they are constructed. No other code checks a path, a digest or a limit
  * again.

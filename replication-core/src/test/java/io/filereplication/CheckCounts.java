@@ -46,7 +46,9 @@ public final class CheckCounts<C extends Enum<C>, E extends Enum<E>> {
         return isWrong;
     }
 
-    /** Returns {@code holds}, and counts the excuse if it holds. Call it only for a result that would otherwise fail. */
+    /**
+     * Returns {@code holds}, and counts the excuse if it holds. Call it only for a result that would otherwise fail.
+     */
     public boolean excuses(E excuse, boolean holds) {
         if (holds) {
             used(excuse);

@@ -27,8 +27,8 @@ class FilePathUtf8Test {
     }
 
     /**
-     * Invalid UTF-8 at any position: a lone continuation, a truncated sequence, an overlong slash, a surrogate, and a code point above
-     * U+10FFFF.
+     * Invalid UTF-8 at any position: a lone continuation, a truncated sequence, an overlong slash, a surrogate, and a
+     * code point above U+10FFFF.
      */
     @ParameterizedTest
     @ValueSource(

@@ -55,7 +55,10 @@ final class Alternatives implements AutoCloseable {
     private final @Nullable Process nginx;
     private final @Nullable Process iperf;
 
-    /** Serves {@code source}. Writes configuration and logs to {@code directory}. If {@code syncs} is true, rsync and rclone end with durable files. */
+    /**
+     * Serves {@code source}. Writes configuration and logs to {@code directory}. If {@code syncs} is true, rsync and
+     * rclone end with durable files.
+     */
     Alternatives(Workspace workspace, Path directory, Path source, boolean syncs)
             throws IOException, InterruptedException {
         this.workspace = workspace;
@@ -150,7 +153,10 @@ final class Alternatives implements AutoCloseable {
         return tool.name().toLowerCase(Locale.ROOT) + (syncs && hasOption ? "_fsync" : "");
     }
 
-    /** Seconds that a tool needs to copy the served directory {@code name} into {@code target}. NaN if the tool is missing. */
+    /**
+     * Seconds that a tool needs to copy the served directory {@code name} into {@code target}. NaN if the tool is
+     * missing.
+     */
     double seconds(Tool tool, String name, FileTree tree, Path target) throws IOException, InterruptedException {
         String first = name + "/" + FileTree.name(0);
         return switch (tool) {

@@ -18,8 +18,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 /**
  * Measures the delay of apply while a snapshot is written.
  *
- * <p>The load is open-loop: log entries arrive at fixed times, even if earlier ones are not applied yet, and each delay counts from the
- * arrival. So a stall delays every entry that arrives during the stall. Only arrivals during a snapshot are measured.
+ * <p>The load is open-loop: log entries arrive at fixed times, even if earlier ones are not applied yet, and each delay
+ * counts from the arrival. So a stall delays every entry that arrives during the stall. Only arrivals during a snapshot
+ * are measured.
  */
 final class ApplyDelay {
     private static final int PER_SECOND = 5_000;

@@ -7,7 +7,9 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 
-/** The benchmark's side of a node in another process. Each method sends a command to {@link NodeMain}. Not thread-safe. */
+/**
+ * The benchmark's side of a node in another process. Each method sends a command to {@link NodeMain}. Not thread-safe.
+ */
 final class ChildNode {
     static final List<String> OPTIONS = options();
 
@@ -52,7 +54,10 @@ final class ChildNode {
         return new ChildNode(workspace, home, peer, command);
     }
 
-    /** JVM options of every node, with those of {@code fr node} for the compiler. {@code -Dbenchmark.node.options} adds options, for example for a profiler. */
+    /**
+     * JVM options of every node, with those of {@code fr node} for the compiler. {@code -Dbenchmark.node.options} adds
+     * options, for example for a profiler.
+     */
     private static List<String> options() {
         List<String> options = new ArrayList<>(List.of(
                 "-XX:FreqInlineSize=50",
@@ -86,7 +91,9 @@ final class ChildNode {
         return Boolean.parseBoolean(process.send("leader"));
     }
 
-    /** Puts files and waits until they are registered and published on this node. The list alternates paths and sources. */
+    /**
+     * Puts files and waits until they are registered and published on this node. The list alternates paths and sources.
+     */
     void put(List<String> pathsAndSources) throws IOException {
         done("put " + String.join(" ", pathsAndSources));
     }

@@ -10,9 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 
-/**
- * A process with the benchmark's class path that replies to each line of input with one line. Not thread-safe.
- */
+/** A process with the benchmark's class path that replies to each line of input with one line. Not thread-safe. */
 final class ChildProcess {
     /** Prefix of a reply. The JVM may print other lines. */
     private static final String REPLY = "= ";

@@ -7,7 +7,8 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Compares the latency of commits on an idle cluster with the latency while one of three nodes pulls large files at full speed.
+ * Compares the latency of commits on an idle cluster with the latency while one of three nodes pulls large files at
+ * full speed.
  */
 final class CommitsDuringCatchUp {
     private static final int NODES = 3;

@@ -21,9 +21,9 @@ import org.apache.ratis.statemachine.TransactionContext;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 
 /**
- * A bare Ratis server with a counter, which shows the minimum cost of a commit: {@code CounterMain DIRECTORY SELF PEER...}. A peer is
- * {@code id,raft-port,unused}. There are two commands: {@code leader}, and {@code count}, which returns the latency of one increment in
- * nanoseconds.
+ * A bare Ratis server with a counter, which shows the minimum cost of a commit: {@code CounterMain DIRECTORY SELF
+ * PEER...}. A peer is {@code id,raft-port,unused}. There are two commands: {@code leader}, and {@code count}, which
+ * returns the latency of one increment in nanoseconds.
  */
 final class CounterMain {
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(8, 8));

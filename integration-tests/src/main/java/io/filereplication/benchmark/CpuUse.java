@@ -8,8 +8,8 @@ import java.util.stream.LongStream;
 /**
  * Processor time so far, of the whole machine and of this process with its child processes.
  *
- * <p>The numbers come from {@code /proc}. The machine's time includes user, nice, system and stolen time, without interrupts. Without
- * {@code /proc}, the share of other processes is 0.
+ * <p>The numbers come from {@code /proc}. The machine's time includes user, nice, system and stolen time, without
+ * interrupts. Without {@code /proc}, the share of other processes is 0.
  *
  * @param machineTicks time of all processors
  * @param ownTicks time of this process and its descendants

@@ -8,8 +8,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * The benchmark {@code distance}: how often the bytes of a put cross the link between two sites. The sites alternate in the order of the ids,
- * and the first node puts. The figure is a count, so the link has no delay.
+ * The benchmark {@code distance}: how often the bytes of a put cross the link between two sites. The sites alternate in
+ * the order of the ids, and the first node puts. The figure is a count, so the link has no delay.
  */
 final class DistanceBenchmark {
     /** The voters need a few probes to agree on the order. */

@@ -31,8 +31,8 @@ record FileTree(int files, LongUnaryOperator size) {
     }
 
     /**
-     * Sizes like those of a time-series database: of 100 files, 60 have 4 to 64 KiB, 30 up to 1 MiB, 9 up to 16 MiB, and one up to 64 MiB.
-     * 2,000 files have about 2.6 GiB. The sizes are the same in every run.
+     * Sizes like those of a time-series database: of 100 files, 60 have 4 to 64 KiB, 30 up to 1 MiB, 9 up to 16 MiB,
+     * and one up to 64 MiB. 2,000 files have about 2.6 GiB. The sizes are the same in every run.
      */
     static FileTree mixed(int files) {
         return new FileTree(files, number -> {

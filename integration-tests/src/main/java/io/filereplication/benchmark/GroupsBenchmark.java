@@ -8,8 +8,8 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The benchmark {@code groups}: the sockets and processor time of idle groups. If {@code
- * -Dbenchmark.released.jar} names the command-line jar of a release, each row is measured for that build too.
+ * The benchmark {@code groups}: the sockets and processor time of idle groups. If {@code -Dbenchmark.released.jar}
+ * names the command-line jar of a release, each row is measured for that build too.
  */
 record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final int MEMBERS = 3;

@@ -31,8 +31,9 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A Ratis server with many groups: {@code GroupsMain DIRECTORY bare|files SELF PEER...}. The commands are {@code add GROUP}, {@code use
- * GROUP}, {@code sockets}, and {@code cpu}, which returns nanoseconds. Uses only the API of 0.4.0, and needs Linux.
+ * A Ratis server with many groups: {@code GroupsMain DIRECTORY bare|files SELF PEER...}. The commands are {@code add
+ * GROUP}, {@code use GROUP}, {@code sockets}, and {@code cpu}, which returns nanoseconds. Uses only the API of 0.4.0,
+ * and needs Linux.
  */
 final class GroupsMain {
     /** The second size opens the connections for large files. */

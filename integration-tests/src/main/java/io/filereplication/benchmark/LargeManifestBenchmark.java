@@ -16,8 +16,9 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 
 /**
- * The benchmark {@code large-manifest}: nodes with 3,000,000 registered files and the recommended heap. A member joins with an empty disk, and another
- * one with an older manifest. A node that runs out of memory ends, and the benchmark fails.
+ * The benchmark {@code large-manifest}: nodes with 3,000,000 registered files and the recommended heap. A member joins
+ * with an empty disk, and another one with an older manifest. A node that runs out of memory ends, and the benchmark
+ * fails.
  *
  * <p>The manifest is generated, and no node wants its files. Arrays take the heap that the journal would need for them.
  */

@@ -10,8 +10,8 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Measures groups whose members are behind links of a limited rate. Times are multiples of the limit, which is the time of one copy over
- * one link. The leader is the origin of all files, and a put waits for a majority of copies.
+ * Measures groups whose members are behind links of a limited rate. Times are multiples of the limit, which is the time
+ * of one copy over one link. The leader is the origin of all files, and a put waits for a majority of copies.
  */
 final class LinksBenchmark {
     /** The size of the group in which trees, commits and bad links are measured, unless only one size is selected. */
@@ -172,7 +172,10 @@ final class LinksBenchmark {
             report.addMeasured(name(figure), "limits", goal, Runs.of(1, 1, limits), Double::doubleValue);
         }
 
-        /** The new member's link is as fast as all others together, so the limit is their sum. The time begins when the member has the log. */
+        /**
+         * The new member's link is as fast as all others together, so the limit is their sum. The time begins when the
+         * member has the log.
+         */
         private double join() throws Exception {
             if (storedBytes < settings.bytes()) {
                 Spread unused = new Put(settings.bytes()).await(nodes.others());

@@ -9,8 +9,8 @@ import java.util.List;
 import java.util.Set;
 
 /**
- * The selection and sizes of {@link LinksBenchmark}, from the system properties {@code links.rows}, {@code links.nodes},
- * {@code links.mbit} and {@code links.mb}.
+ * The selection and sizes of {@link LinksBenchmark}, from the system properties {@code links.rows},
+ * {@code links.nodes}, {@code links.mbit} and {@code links.mb}.
  *
  * @param nodes the sizes of the groups
  * @param mbit the rate of each link in each direction

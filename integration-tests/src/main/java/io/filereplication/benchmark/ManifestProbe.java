@@ -15,17 +15,17 @@ import java.util.Map;
 import java.util.function.LongFunction;
 
 /**
- * Makes one measurement of a manifest and prints the numbers, separated by spaces. Each measurement has its own process, so others do not
- * affect its heap and its compiled code.
+ * Makes one measurement of a manifest and prints the numbers, separated by spaces. Each measurement has its own
+ * process, so others do not affect its heap and its compiled code.
  *
  * <ul>
  *   <li>{@code heap COUNT}: bytes of heap for each entry
  *   <li>{@code heap-s3 COUNT}: the same with an ETag and a content type
  *   <li>{@code save COUNT FILE}: writes a snapshot and prints nothing
- *   <li>{@code load COUNT FILE}: milliseconds from the start of the main method until the manifest is loaded from a snapshot and has
- *       served a read
- *   <li>{@code delay COUNT DIRECTORY SNAPSHOTS}: for each snapshot, p99 and maximum of the apply delay and the time to write the
- *       snapshot, in milliseconds
+ *   <li>{@code load COUNT FILE}: milliseconds from the start of the main method until the manifest is loaded from a
+ *       snapshot and has served a read
+ *   <li>{@code delay COUNT DIRECTORY SNAPSHOTS}: for each snapshot, p99 and maximum of the apply delay and the time to
+ *       write the snapshot, in milliseconds
  * </ul>
  */
 final class ManifestProbe {

@@ -8,8 +8,8 @@ import org.apache.ratis.thirdparty.io.netty.buffer.PooledByteBufAllocator;
 import org.apache.ratis.thirdparty.io.netty.util.internal.PlatformDependent;
 
 /**
- * Records the peak memory of this process: direct memory of the JDK and of Netty, and used heap. The peaks include memory that is held
- * but not in use, because Netty keeps allocated chunks, and the heap contains garbage.
+ * Records the peak memory of this process: direct memory of the JDK and of Netty, and used heap. The peaks include
+ * memory that is held but not in use, because Netty keeps allocated chunks, and the heap contains garbage.
  */
 final class MemoryPeaks implements AutoCloseable {
     private static final long INTERVAL_MILLIS = 50;

@@ -20,8 +20,9 @@ import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * The main class of a node process: {@code NodeMain DIRECTORY SECRET SELF PEER...}. A peer is {@code id,raft-port,stream-port}, with
- * {@code ,host} behind it unless it is on loopback. Without peers, the node waits until the group adds it. It runs {@link NodeCommands} until standard input ends.
+ * The main class of a node process: {@code NodeMain DIRECTORY SECRET SELF PEER...}. A peer is
+ * {@code id,raft-port,stream-port}, with {@code ,host} behind it unless it is on loopback. Without peers, the node
+ * waits until the group adds it. It runs {@link NodeCommands} until standard input ends.
  */
 final class NodeMain {
     static final RaftGroupId GROUP = RaftGroupId.valueOf(new UUID(7, 7));

@@ -20,8 +20,8 @@ import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * Measures registrations through Raft. Three nodes in this process have a durable log. One writer submits single registrations as fast as
- * its limits allow.
+ * Measures registrations through Raft. Three nodes in this process have a durable log. One writer submits single
+ * registrations as fast as its limits allow.
  */
 final class Registrations implements AutoCloseable {
     private static final long SNAPSHOT_EVERY = 100_000;

@@ -9,10 +9,12 @@ import java.util.function.DoubleSupplier;
 import java.util.stream.Stream;
 
 /**
- * The benchmark {@code release}: the processor time of this build over that of the build in {@code -Dbenchmark.released.jar}, for small files.
+ * The benchmark {@code release}: the processor time of this build over that of the build in
+ * {@code -Dbenchmark.released.jar}, for small files.
  *
- * <p>The speed of a virtual machine changes within minutes, by more than the builds differ. So both clusters run all the time, and take
- * short turns at the same work. A cluster's time also counts while the other has its turn, because nodes do some work later.
+ * <p>The speed of a virtual machine changes within minutes, by more than the builds differ. So both clusters run all
+ * the time, and take short turns at the same work. A cluster's time also counts while the other has its turn, because
+ * nodes do some work later.
  *
  * <p>The processor time of a process omits its waits for the disk, so the row that uses a disk also compares the rates.
  */
@@ -135,7 +137,10 @@ record ReleaseBenchmark(Workspace workspace, Report report, boolean quick) {
         return new Cluster(nodes, nodes::cpuSeconds, row == Row.LATENCY ? writes::puts : writes::tree);
     }
 
-    /** The work of the benchmarks {@code latency} and {@code small-files}. Each turn ends when all nodes have published its files. */
+    /**
+     * The work of the benchmarks {@code latency} and {@code small-files}. Each turn ends when all nodes have published
+     * its files.
+     */
     private static final class Writes {
         private static final int LONE_PUTS = 100;
         private static final int BATCHES = 30;

@@ -11,7 +11,10 @@ import java.util.List;
 import java.util.Locale;
 import java.util.function.ToDoubleFunction;
 
-/** The results of one benchmark, as a table for people, which grows with each result, and a file for programs. Not thread-safe. */
+/**
+ * The results of one benchmark, as a table for people, which grows with each result, and a file for programs. Not
+ * thread-safe.
+ */
 final class Report {
     private final String benchmark;
     private final Instant date;

@@ -6,8 +6,8 @@ import java.util.List;
 import java.util.function.ToDoubleFunction;
 
 /**
- * The runs of one measurement. A run is repeated if other processes used more than {@link #QUIET} of the machine, up to a maximum number of
- * runs. If no run was quiet, all runs count, and {@link #foreignCpu} shows the noise.
+ * The runs of one measurement. A run is repeated if other processes used more than {@link #QUIET} of the machine, up to
+ * a maximum number of runs. If no run was quiet, all runs count, and {@link #foreignCpu} shows the noise.
  */
 final class Runs<T> {
     /** Maximum share of the machine that other processes may use during a valid run. */

@@ -21,8 +21,8 @@ import java.util.Set;
 import java.util.function.LongPredicate;
 
 /**
- * The benchmark {@code s3}: the same requests against three nodes of ours and of other stores, in turns. A store that fails a
- * request gets no figure for that row.
+ * The benchmark {@code s3}: the same requests against three nodes of ours and of other stores, in turns. A store that
+ * fails a request gets no figure for that row.
  */
 final class S3Benchmark {
     private static final int PART_BYTES = 16 << 20;

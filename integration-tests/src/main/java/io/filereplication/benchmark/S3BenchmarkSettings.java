@@ -11,7 +11,8 @@ import java.util.Set;
  *
  * @param turns how often each store runs
  * @param time the length of a measurement with many requests
- * @param warmUp the time of small puts before our warm measurement; other stores get at most a minute. Other rows warm up for a part of it
+ * @param warmUp the time of small puts before our warm measurement; other stores get at most a minute. Other rows warm
+ *     up for a part of it
  * @param keys the number of small objects that are listed and read
  * @param largeBytes the size of a large object
  * @param hugeBytes the size of the object for a node with a small heap

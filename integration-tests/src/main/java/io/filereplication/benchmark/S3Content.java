@@ -10,8 +10,9 @@ import java.util.Random;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * The bytes of an object, which cost only a copy to send and to verify. They are noise in which each page of 4 KiB begins with the object's
- * number and the page's offset. So no store can compress them, or reuse a page that it has seen.
+ * The bytes of an object, which cost only a copy to send and to verify. They are noise in which each page of 4 KiB
+ * begins with the object's number and the page's offset. So no store can compress them, or reuse a page that it has
+ * seen.
  *
  * @param offset the offset of these bytes in the object; a multiple of the page size
  */
@@ -37,7 +38,10 @@ record S3Content(long number, long offset, long bytes) {
         return new S3Content(number, offset + start, Math.min(max, bytes - start));
     }
 
-    /** Returns the ETag. Only that of a small object is verified, because an MD5 would take much of the servers' processor time. */
+    /**
+     * Returns the ETag. Only that of a small object is verified, because an MD5 would take much of the servers'
+     * processor time.
+     */
     String put(S3Connection connection, String target) throws IOException {
         connection.begin("PUT", target, Map.of(), bytes);
         send(connection);

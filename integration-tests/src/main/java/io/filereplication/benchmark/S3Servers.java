@@ -11,7 +11,10 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
-/** The processes of one S3 store, with their directory. {@link #close} ends the processes, and deletes their large files. */
+/**
+ * The processes of one S3 store, with their directory. {@link #close} ends the processes, and deletes their large
+ * files.
+ */
 final class S3Servers implements AutoCloseable {
     static final String BUCKET = "/bench";
 
@@ -36,7 +39,10 @@ final class S3Servers implements AutoCloseable {
         this.home = workspace.onDisk("s3");
     }
 
-    /** Starts a server that serves S3 at {@code port}. It inherits no variable but the path, so it gets no proxy and no user's settings. */
+    /**
+     * Starts a server that serves S3 at {@code port}. It inherits no variable but the path, so it gets no proxy and no
+     * user's settings.
+     */
     void start(int port, Map<String, String> environment, List<String> command) throws IOException {
         ProcessBuilder builder = new ProcessBuilder(command)
                 .directory(home.toFile())
@@ -116,8 +122,8 @@ final class S3Servers implements AutoCloseable {
     }
 
     /**
-     * The cache flushes of the servers' disk so far, or NaN if Linux does not count them. They include those of {@code O_DSYNC}. Syncs
-     * at the same moment share a flush.
+     * The cache flushes of the servers' disk so far, or NaN if Linux does not count them. They include those of
+     * {@code O_DSYNC}. Syncs at the same moment share a flush.
      */
     double flushes() throws IOException {
         Path device = Path.of(Files.getFileStore(home).name());
@@ -151,7 +157,10 @@ final class S3Servers implements AutoCloseable {
         return text.toString();
     }
 
-    /** Small files stay until the workspace closes. Ext4 creates files slowly after many deletes, which would slow the next store. */
+    /**
+     * Small files stay until the workspace closes. Ext4 creates files slowly after many deletes, which would slow the
+     * next store.
+     */
     @Override
     public void close() throws IOException {
         processes.forEach(Process::destroyForcibly);

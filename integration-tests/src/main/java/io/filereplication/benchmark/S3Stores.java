@@ -21,8 +21,8 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * Starts each S3 store as three processes. Its processes listen only on loopback, and contact nothing else. Each method returns the version and the
- * settings, for the report.
+ * Starts each S3 store as three processes. Its processes listen only on loopback, and contact nothing else. Each method
+ * returns the version and the settings, for the report.
  */
 final class S3Stores {
     static final int NODES = 3;

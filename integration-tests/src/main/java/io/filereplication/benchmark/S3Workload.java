@@ -18,7 +18,10 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongPredicate;
 
-/** The requests of {@link S3Benchmark}, which are the same for each store. Every reply is verified, and the first wrong one throws. */
+/**
+ * The requests of {@link S3Benchmark}, which are the same for each store. Every reply is verified, and the first wrong
+ * one throws.
+ */
 final class S3Workload {
     static final int SMALL_BYTES = 4_096;
     static final int CONNECTIONS = 32;
@@ -159,7 +162,10 @@ final class S3Workload {
         }
     }
 
-    /** Sends requests on connections to the first {@code nodes} servers, each with a thread. Returns the number of requests. */
+    /**
+     * Sends requests on connections to the first {@code nodes} servers, each with a thread. Returns the number of
+     * requests.
+     */
     private long repeat(int connections, int nodes, LongPredicate goesOn, Request request)
             throws IOException, InterruptedException {
         AtomicLong begun = new AtomicLong();

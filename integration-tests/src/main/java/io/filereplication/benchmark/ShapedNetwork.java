@@ -10,11 +10,11 @@ import java.util.List;
 import java.util.stream.Stream;
 
 /**
- * Hosts on one switch, each in its own network namespace behind a link that {@code tc tbf} limits in both directions. The hosts have no
- * route to anything else. Needs root and Linux.
+ * Hosts on one switch, each in its own network namespace behind a link that {@code tc tbf} limits in both directions.
+ * The hosts have no route to anything else. Needs root and Linux.
  *
- * <p>The namespaces have no names. Each is held by a process that ends with its standard input, so the kernel removes the namespaces and
- * their links even if the benchmark is killed. Not thread-safe.
+ * <p>The namespaces have no names. Each is held by a process that ends with its standard input, so the kernel removes
+ * the namespaces and their links even if the benchmark is killed. Not thread-safe.
  */
 final class ShapedNetwork implements Hosts, AutoCloseable {
     /** A full Ethernet frame has 1,514 bytes, of which 1,448 are the payload of TCP. */
@@ -104,7 +104,9 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
         return enter(hosts.get(number));
     }
 
-    /** The kernel kills the command when the thread that started it ends, because the command would keep the namespace. */
+    /**
+     * The kernel kills the command when the thread that started it ends, because the command would keep the namespace.
+     */
     private static List<String> enter(Process holder) {
         return List.of("setpriv", "--pdeathsig", "KILL", "nsenter", "--net", "--target", Long.toString(holder.pid()));
     }

@@ -7,7 +7,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 
-/** The benchmark {@code small-files}: transfers many files of 4 KiB, in memory, on a disk, and to an empty node that catches up. */
+/**
+ * The benchmark {@code small-files}: transfers many files of 4 KiB, in memory, on a disk, and to an empty node that
+ * catches up.
+ */
 final class SmallFilesBenchmark {
     private static final long FILE_BYTES = 4_096;
 

@@ -12,8 +12,9 @@ import java.util.function.ToDoubleFunction;
 import java.util.stream.Stream;
 
 /**
- * The benchmarks {@code snapshots} and {@code large-snapshot}: a member with an empty or older disk gets the snapshot of a store on RocksDB, from
- * Ratis itself and from the plugin. Both use the same files of the same leader. The member is a listener, so the group needs no third process.
+ * The benchmarks {@code snapshots} and {@code large-snapshot}: a member with an empty or older disk gets the snapshot
+ * of a store on RocksDB, from Ratis itself and from the plugin. Both use the same files of the same leader. The member
+ * is a listener, so the group needs no third process.
  */
 final class SnapshotsBenchmark {
     private static final long TIMEOUT_NANOS = TimeUnit.MINUTES.toNanos(6);
@@ -117,10 +118,16 @@ final class SnapshotsBenchmark {
         }
     }
 
-    /** Bytes that were sent twice, and the part of them that was on the member's disk. The others were in network buffers at the break. */
+    /**
+     * Bytes that were sent twice, and the part of them that was on the member's disk. The others were in network
+     * buffers at the break.
+     */
     private record Broken(double sentAgain, double storedAgain) {}
 
-    /** Kills the new member when it has half of the bytes, and starts it again. {@code whole}: the bytes sent without a break. */
+    /**
+     * Kills the new member when it has half of the bytes, and starts it again. {@code whole}: the bytes sent without a
+     * break.
+     */
     private Broken broken(boolean ships, long whole) throws Exception {
         Path home = memberHome(ships);
         Workspace.delete(home);

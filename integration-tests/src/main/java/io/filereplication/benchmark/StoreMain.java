@@ -43,8 +43,8 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.SstFileWriter;
 
 /**
- * A server with the example's store on RocksDB: {@code StoreMain DIRECTORY SHIPS SELF VOTER LISTENER}. A peer is {@code id,raft-port,stream-port}. If
- * {@code SHIPS} is true, the plugin sends the snapshots, otherwise Ratis does.
+ * A server with the example's store on RocksDB: {@code StoreMain DIRECTORY SHIPS SELF VOTER LISTENER}. A peer is
+ * {@code id,raft-port,stream-port}. If {@code SHIPS} is true, the plugin sends the snapshots, otherwise Ratis does.
  *
  * <ul>
  *   <li>{@code leader}: true if this server leads
@@ -169,7 +169,10 @@ final class StoreMain {
         return Files.createDirectories(group.resolve("sm"));
     }
 
-    /** Creates the snapshot at log index {@code count} with as many values, for a server that has never run. Much faster than writes through Raft. */
+    /**
+     * Creates the snapshot at log index {@code count} with as many values, for a server that has never run. Much faster
+     * than writes through Raft.
+     */
     static void generate(Path directory, int count) throws IOException, RocksDBException {
         Path snapshots = format(raftDirectory(directory));
         Path generated = directory.resolve("generated");

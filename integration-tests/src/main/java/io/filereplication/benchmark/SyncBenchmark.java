@@ -8,7 +8,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 
-/** The benchmark {@code sync}: the first {@code fr sync} of a tree against a catch-up, and later ones against {@code rsync -a}. Uses the archive, as users do. */
+/**
+ * The benchmark {@code sync}: the first {@code fr sync} of a tree against a catch-up, and later ones against
+ * {@code rsync -a}. Uses the archive, as users do.
+ */
 final class SyncBenchmark {
     private static final Duration TIMEOUT = Duration.ofMinutes(7);
     private static final Path ARCHIVES = Path.of("../ratis-manifest/target");

@@ -10,8 +10,8 @@ import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Syncthing on the hosts of a {@link ShapedNetwork}, with one folder that all share. Discovery, relays, NAT traversal, upgrades and reports
- * are off. Not thread-safe.
+ * Syncthing on the hosts of a {@link ShapedNetwork}, with one folder that all share. Discovery, relays, NAT traversal,
+ * upgrades and reports are off. Not thread-safe.
  */
 final class SyncthingGroup implements AutoCloseable {
     private static final Duration TIMEOUT = Duration.ofMinutes(10);

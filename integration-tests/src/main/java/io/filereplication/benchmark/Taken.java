@@ -36,7 +36,10 @@ record Taken(double seconds, double cpuSeconds) {
         return new Taken(seconds, CpuUse.now().ownSecondsSince(before));
     }
 
-    /** Waits up to ten seconds until the nodes have finished earlier work, which would slow down whichever tool comes next. */
+    /**
+     * Waits up to ten seconds until the nodes have finished earlier work, which would slow down whichever tool comes
+     * next.
+     */
     private static void awaitIdle() throws InterruptedException {
         for (int i = 0; i < 50; i++) {
             CpuUse before = CpuUse.now();

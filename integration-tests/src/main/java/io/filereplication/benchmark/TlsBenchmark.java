@@ -5,8 +5,8 @@ import java.nio.file.Files;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The benchmark {@code tls}: the same transfers in a group with TLS from the secret and in one without, in turns. The files are in memory and
- * the nodes on loopback, so that no disk and no link hides the cost of the encryption.
+ * The benchmark {@code tls}: the same transfers in a group with TLS from the secret and in one without, in turns. The
+ * files are in memory and the nodes on loopback, so that no disk and no link hides the cost of the encryption.
  */
 final class TlsBenchmark {
     private static final long MEBIBYTE = 1L << 20;
@@ -60,7 +60,10 @@ final class TlsBenchmark {
         return new Pair(transfer(tree, plain), transfer(tree, tls));
     }
 
-    /** Measures from the moment at which the receiver knows all files until the last one is at its path. Deletes them afterwards. */
+    /**
+     * Measures from the moment at which the receiver knows all files until the last one is at its path. Deletes them
+     * afterwards.
+     */
     private Taken transfer(FileTree tree, NodeGroup nodes) throws IOException, InterruptedException {
         ChildNode receiver = nodes.other();
         receiver.pause();

@@ -4,7 +4,10 @@ import io.filereplication.benchmark.Alternatives.Tool;
 import io.filereplication.benchmark.TreeTransfer.Times;
 import java.util.List;
 
-/** The benchmarks {@code transfer}, in memory, and {@code disk}: one large file, four at once, and a tree of mixed sizes. */
+/**
+ * The benchmarks {@code transfer}, in memory, and {@code disk}: one large file, four at once, and a tree of mixed
+ * sizes.
+ */
 final class TransferBenchmark {
     private static final long MEBIBYTE = 1L << 20;
     private static final List<Tool> FOR_MANY_FILES = List.of(Tool.RSYNC, Tool.RSYNCS, Tool.RCLONE);
@@ -52,7 +55,9 @@ final class TransferBenchmark {
         transfer.warmUp(FileTree.of(quick ? 500 : 5_000, 1_024), 1);
     }
 
-    /** Files of middle size take other code. In their first transfer, the compilers need a fifth of the processor time. */
+    /**
+     * Files of middle size take other code. In their first transfer, the compilers need a fifth of the processor time.
+     */
     private void measureMix(TreeTransfer transfer, String name, List<Tool> tools) throws Exception {
         transfer.warmUp(mix, quick ? 0 : 2);
         measure(transfer, name, mix, tools);

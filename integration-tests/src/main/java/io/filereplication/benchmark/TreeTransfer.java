@@ -11,18 +11,18 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Transfers trees of files from the leader to two other nodes, one after the other, and with other tools. The <i>warm</i> node has received
- * many files before. The <i>fresh</i> node is a new process in each run.
+ * Transfers trees of files from the leader to two other nodes, one after the other, and with other tools. The
+ * <i>warm</i> node has received many files before. The <i>fresh</i> node is a new process in each run.
  *
- * <p>Both are paused while a tree is registered. A measurement therefore starts with all files known and none transferred, as for the other
- * tools. It ends when the last file is verified, fsynced and at its path. Each run has new content, because a node does not fetch
- * bytes that it has under another path.
+ * <p>Both are paused while a tree is registered. A measurement therefore starts with all files known and none
+ * transferred, as for the other tools. It ends when the last file is verified, fsynced and at its path. Each run has
+ * new content, because a node does not fetch bytes that it has under another path.
  */
 final class TreeTransfer implements AutoCloseable {
     private static final long REMOVAL_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(120);
     /**
-     * Trees of so many files stay on a disk until the end. After their deletion, ext4 would create files slowly for minutes, and a node
-     * would keep them all in the directory that each new file passes.
+     * Trees of so many files stay on a disk until the end. After their deletion, ext4 would create files slowly for
+     * minutes, and a node would keep them all in the directory that each new file passes.
      */
     private static final int MANY_FILES = 10_000;
 
@@ -80,7 +80,10 @@ final class TreeTransfer implements AutoCloseable {
         return idleDirectBytes;
     }
 
-    /** Lets the leader and the warm node compile their code. On two processors, the compilers would slow down a measured transfer. */
+    /**
+     * Lets the leader and the warm node compile their code. On two processors, the compilers would slow down a measured
+     * transfer.
+     */
     void warmUp(FileTree tree, int times) throws IOException, InterruptedException {
         for (int i = 0; i < times; i++) {
             String name = register(tree);

@@ -10,8 +10,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 
 /**
- * The benchmark {@code views}: one of three nodes follows a prefix, and puts small files there. The prefix has 100,000 files,
- * or a tenth of them. If {@code -Dbenchmark.released.jar} names the command-line jar of a release, each row is measured for that build too.
+ * The benchmark {@code views}: one of three nodes follows a prefix, and puts small files there. The prefix has 100,000
+ * files, or a tenth of them. If {@code -Dbenchmark.released.jar} names the command-line jar of a release, each row is
+ * measured for that build too.
  */
 final class ViewsBenchmark {
     private static final int FILES_PER_DIRECTORY = 50;
@@ -31,7 +32,10 @@ final class ViewsBenchmark {
         this.files = quick ? 10_000 : 100_000;
     }
 
-    /** The processor time of the following node for each put, the medians of both delays, and the share of the files that were linked again. */
+    /**
+     * The processor time of the following node for each put, the medians of both delays, and the share of the files
+     * that were linked again.
+     */
     private record Sample(double cpuMillis, double putMillis, double viewMillis, double relinked) {}
 
     private record Turn(Sample small, Sample large) {}

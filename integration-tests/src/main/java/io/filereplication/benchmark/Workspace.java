@@ -20,8 +20,8 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The temporary directories of a benchmark, in memory and on disk, and the processes that use them. {@link #close} kills the processes
- * and deletes the directories. If the benchmark is interrupted, a shutdown hook does the same.
+ * The temporary directories of a benchmark, in memory and on disk, and the processes that use them. {@link #close}
+ * kills the processes and deletes the directories. If the benchmark is interrupted, a shutdown hook does the same.
  *
  * <p>Thread-safe.
  */
@@ -90,7 +90,9 @@ final class Workspace implements AutoCloseable {
         void run(String suffix) throws Exception;
     }
 
-    /** Measures the rows with nodes of this build, and then with those of {@code -Dbenchmark.released.jar} if it is set. */
+    /**
+     * Measures the rows with nodes of this build, and then with those of {@code -Dbenchmark.released.jar} if it is set.
+     */
     static void forEachBuild(Rows rows) throws Exception {
         rows.run("");
         Optional<Path> released = releasedJar();

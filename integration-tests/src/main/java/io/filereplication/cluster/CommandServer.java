@@ -28,11 +28,13 @@ import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 
 /**
- * Runs many commands of the command-line jar in one process, because each start of a JVM takes a second of processor time. {@link Commands}
- * sends them from Java. On Linux, the script {@code java}, which {@link #install} writes, sends those of shell scripts.
+ * Runs many commands of the command-line jar in one process, because each start of a JVM takes a second of processor
+ * time. {@link Commands} sends them from Java. On Linux, the script {@code java}, which {@link #install} writes, sends
+ * those of shell scripts.
  *
- * <p>The server prints its port and a password, which keeps other users of the machine out. A request consists of words that end with NUL:
- * their number, the password, the files for input, output and errors, and the arguments. The response is the exit code.
+ * <p>The server prints its port and a password, which keeps other users of the machine out. A request consists of words
+ * that end with NUL: their number, the password, the files for input, output and errors, and the arguments. The
+ * response is the exit code.
  */
 public final class CommandServer {
     /** A server without commands ends, in case that nobody ends it. */

@@ -29,8 +29,9 @@ import org.awaitility.Awaitility;
 import org.awaitility.pollinterval.PollInterval;
 
 /**
- * Runs {@code fr} like a user, in a directory of the test. Nodes are the forked members of a {@link TestCluster}. Commands run in a
- * {@link CommandServer}, except those that {@link #command} describes. {@link #close} ends all nodes. Every wait has a timeout.
+ * Runs {@code fr} like a user, in a directory of the test. Nodes are the forked members of a {@link TestCluster}.
+ * Commands run in a {@link CommandServer}, except those that {@link #command} describes. {@link #close} ends all nodes.
+ * Every wait has a timeout.
  */
 public final class Commands implements AutoCloseable {
     /** The default group, {@code files}. */
@@ -119,7 +120,10 @@ public final class Commands implements AutoCloseable {
         return cluster.describe();
     }
 
-    /** The directory of node {@code id}. It contains the published files in {@code files} and the node's output in {@code log}. */
+    /**
+     * The directory of node {@code id}. It contains the published files in {@code files} and the node's output in
+     * {@code log}.
+     */
     public Path directory(String id) {
         return home.resolve(id);
     }
@@ -130,8 +134,8 @@ public final class Commands implements AutoCloseable {
     }
 
     /**
-     * The names in the directory {@code sm} or {@code current} of the Raft storage of node {@code id}. Unlike {@link Files#walk}, this
-     * does not fail if the node deletes a file meanwhile.
+     * The names in the directory {@code sm} or {@code current} of the Raft storage of node {@code id}. Unlike
+     * {@link Files#walk}, this does not fail if the node deletes a file meanwhile.
      */
     public List<String> inRaftStorage(String id, String directory) throws IOException {
         try (Stream<Path> files = Files.list(directory(id).resolve("raft/" + GROUP + "/" + directory))) {
@@ -155,7 +159,9 @@ public final class Commands implements AutoCloseable {
         return id + "=" + peer.getAddress() + ":" + Member.port(peer.getDataStreamAddress());
     }
 
-    /** Starts the nodes {@code ids} as the first members of one group, and waits until each has a leader and all files. */
+    /**
+     * Starts the nodes {@code ids} as the first members of one group, and waits until each has a leader and all files.
+     */
     public void startAll(String... ids) throws IOException {
         startMembers(ids);
         for (String id : ids) {
@@ -163,7 +169,10 @@ public final class Commands implements AutoCloseable {
         }
     }
 
-    /** Starts the nodes {@code ids} as the first members of one group. Does not wait for a leader, because {@code put} does. */
+    /**
+     * Starts the nodes {@code ids} as the first members of one group. Does not wait for a leader, because {@code put}
+     * does.
+     */
     public void startMembers(String... ids) throws IOException {
         for (String id : ids) {
             startAmong(List.of(ids), id);
@@ -194,7 +203,10 @@ public final class Commands implements AutoCloseable {
         return launch(id, command(command));
     }
 
-    /** Starts {@code command}, which runs node {@code id}. {@link #close} ends the process. Its output is appended to the node's log. */
+    /**
+     * Starts {@code command}, which runs node {@code id}. {@link #close} ends the process. Its output is appended to
+     * the node's log.
+     */
     public Process launch(String id, List<String> command) throws IOException {
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().putAll(environment);
@@ -326,8 +338,8 @@ public final class Commands implements AutoCloseable {
     }
 
     /**
-     * Waits until {@code status --check} on this node succeeds. All members have then applied what was committed before, but may still pull
-     * its files.
+     * Waits until {@code status --check} on this node succeeds. All members have then applied what was committed
+     * before, but may still pull its files.
      */
     public void awaitWell(String id) {
         Awaitility.await(id + " is well")

@@ -11,8 +11,9 @@ import java.util.List;
 /** The command lines of the JVMs that tests start. */
 public final class Jvm {
     /**
-     * Options that save processor time in a short process: no C2 compiler, less work for C1, no parallel collector, fewer page faults, and no full collection
-     * while classes are loaded. Direct memory is limited, and a shortage causes no collection.
+     * Options that save processor time in a short process: no C2 compiler, less work for C1, no parallel collector,
+     * fewer page faults, and no full collection while classes are loaded. Direct memory is limited, and a shortage
+     * causes no collection.
      */
     public static final String OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions"
             + " -XX:+UseTransparentHugePages -XX:MetaspaceSize=256m -Xmn16m -XX:CompileThresholdScaling=6 -XX:-UsePerfData"
@@ -22,7 +23,10 @@ public final class Jvm {
 
     private Jvm() {}
 
-    /** A process that is killed at the wrong moment leaves a native library of Netty, or a link to its socket. This process deletes them when it ends. */
+    /**
+     * A process that is killed at the wrong moment leaves a native library of Netty, or a link to its socket. This
+     * process deletes them when it ends.
+     */
     private static Path temporaryDirectory() {
         try {
             Path directory = Files.createTempDirectory("fr");
@@ -45,7 +49,10 @@ public final class Jvm {
         return Path.of(System.getProperty("java.home"), "bin", "java");
     }
 
-    /** The command with {@link #OPTIONS}, this process's class path, and then {@code arguments}. The caller may add more. */
+    /**
+     * The command with {@link #OPTIONS}, this process's class path, and then {@code arguments}. The caller may add
+     * more.
+     */
     public static List<String> command(String... arguments) {
         List<String> command = new ArrayList<>(List.of(java().toString()));
         command.addAll(List.of(OPTIONS.split(" ", -1)));

@@ -29,10 +29,11 @@ import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One member of a {@link TestCluster}, running or stopped: an id, two ports and a directory. {@link #start} runs it in this process, and
- * {@link #fork} in a process of its own.
+ * One member of a {@link TestCluster}, running or stopped: an id, two ports and a directory. {@link #start} runs it in
+ * this process, and {@link #fork} in a process of its own.
  *
- * <p>In this process, a member is a {@link FileReplicationNode}. A subclass overrides {@link #start} to run another Ratis server.
+ * <p>In this process, a member is a {@link FileReplicationNode}. A subclass overrides {@link #start} to run another
+ * Ratis server.
  */
 public class Member {
     private static final int SHOWN_LOG_CHARS = 4_000;
@@ -103,7 +104,10 @@ public class Member {
         copies = 0;
     }
 
-    /** Starts the member with the data on its disk. If {@code group} has no peers, the member waits until the others add it. */
+    /**
+     * Starts the member with the data on its disk. If {@code group} has no peers, the member waits until the others add
+     * it.
+     */
     public void start(RaftGroup group) throws IOException {
         FileReplicationNode.Builder builder = nodeBuilder(group).setCopies(copies);
         customization.accept(builder);
@@ -287,7 +291,10 @@ public class Member {
         }
     }
 
-    /** The places at which threads wait within a method {@code close}, on one line, because a build's summary shows no more. */
+    /**
+     * The places at which threads wait within a method {@code close}, on one line, because a build's summary shows no
+     * more.
+     */
     private static List<String> closingThreads() {
         return Thread.getAllStackTraces().values().stream()
                 .filter(stack ->
@@ -313,7 +320,10 @@ public class Member {
         }
     }
 
-    /** The state of this member, for the report of a failure. A log is deleted with the test's directory, so this quotes its end. */
+    /**
+     * The state of this member, for the report of a failure. A log is deleted with the test's directory, so this quotes
+     * its end.
+     */
     public String describe(RaftGroupId group) {
         if (!isRunning()) {
             return id() + " is stopped";

@@ -11,8 +11,9 @@ import java.nio.file.StandardOpenOption;
 import java.util.List;
 
 /**
- * The classes of a node, in the form that Java keeps in memory. Without this archive, a node uses half of the processor time of its start to
- * load classes, and each build starts more than a hundred nodes. The first test that needs a node makes the archive, beside the jar.
+ * The classes of a node, in the form that Java keeps in memory. Without this archive, a node uses half of the processor
+ * time of its start to load classes, and each build starts more than a hundred nodes. The first test that needs a node
+ * makes the archive, beside the jar.
  */
 final class NodeClassArchive {
     private NodeClassArchive() {}

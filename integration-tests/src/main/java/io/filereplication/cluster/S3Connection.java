@@ -36,11 +36,11 @@ import javax.crypto.spec.SecretKeySpec;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 
 /**
- * One connection to an S3 server on loopback. Unlike an SDK, it never repeats a request, and needs little processor time. It shares no code
- * with the endpoint. Not thread-safe, except {@link #close}.
+ * One connection to an S3 server on loopback. Unlike an SDK, it never repeats a request, and needs little processor
+ * time. It shares no code with the endpoint. Not thread-safe, except {@link #close}.
  *
- * <p>A target is encoded already, and its parameters are sorted and have an equals sign: {@code /bucket/key?partNumber=1&uploadId=x}. The
- * names of headers are in lower case. Bodies are not signed.
+ * <p>A target is encoded already, and its parameters are sorted and have an equals sign:
+ * {@code /bucket/key?partNumber=1&uploadId=x}. The names of headers are in lower case. Bodies are not signed.
  */
 public final class S3Connection implements AutoCloseable {
     public static final String REGION = "us-east-1";
@@ -223,7 +223,10 @@ public final class S3Connection implements AutoCloseable {
         return new Reply(head, body.toString(ISO_8859_1));
     }
 
-    /** Reads {@code wanted} bytes of the body, and returns their number. The number is smaller only at the end of the body. */
+    /**
+     * Reads {@code wanted} bytes of the body, and returns their number. The number is smaller only at the end of the
+     * body.
+     */
     public int read(byte[] into, int wanted) throws IOException {
         int done = 0;
         while (done < wanted && hasBytes()) {

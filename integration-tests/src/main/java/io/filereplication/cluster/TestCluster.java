@@ -63,14 +63,15 @@ import org.awaitility.core.ConditionTimeoutException;
 import org.awaitility.core.TerminalFailureException;
 
 /**
- * The cluster of all tests, benchmarks and the demo: {@link Member}s on free loopback ports, each with a directory of its own, in this process or
- * forked. {@link #close} ends them all. Members have the numbers 1, 2, 3 and the ids {@code n1}, {@code n2}, {@code n3}.
+ * The cluster of all tests, benchmarks and the demo: {@link Member}s on free loopback ports, each with a directory of
+ * its own, in this process or forked. {@link #close} ends them all. Members have the numbers 1, 2, 3 and the ids
+ * {@code n1}, {@code n2}, {@code n3}.
  *
- * <p>By default, a put on a node in this process needs only one copy, so that the other nodes pull the file afterwards. See {@link
- * #holdingMajority}. {@link #assertConverged} makes the final checks of most tests.
+ * <p>By default, a put on a node in this process needs only one copy, so that the other nodes pull the file afterwards.
+ * See {@link #holdingMajority}. {@link #assertConverged} makes the final checks of most tests.
  *
- * <p>If a member ends by itself, every wait of Awaitility and every command fails at once with that member's error, unless the test has called
- * {@link Member#expectDeath}.
+ * <p>If a member ends by itself, every wait of Awaitility and every command fails at once with that member's error,
+ * unless the test has called {@link Member#expectDeath}.
  *
  * <p>One thread starts and stops a member at a time. Others may read.
  */
@@ -123,7 +124,10 @@ public class TestCluster implements AutoCloseable {
         group = RaftGroup.valueOf(id(), peers(members));
     }
 
-    /** The default settings: long election timeouts, so that a pause of this process causes no election, and a log that is purged early. */
+    /**
+     * The default settings: long election timeouts, so that a pause of this process causes no election, and a log that
+     * is purged early.
+     */
     public static RaftProperties properties() {
         RaftProperties properties = new RaftProperties();
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(1, TimeUnit.SECONDS));
@@ -137,7 +141,10 @@ public class TestCluster implements AutoCloseable {
         return properties;
     }
 
-    /** Settings with which a plain Ratis server takes a snapshot after so many entries, and purges its log up to the snapshot at once. */
+    /**
+     * Settings with which a plain Ratis server takes a snapshot after so many entries, and purges its log up to the
+     * snapshot at once.
+     */
     public static RaftProperties propertiesWithSnapshots(long entries) {
         RaftProperties properties = properties();
 
@@ -373,7 +380,10 @@ public class TestCluster implements AutoCloseable {
         });
     }
 
-    /** Makes a member take a snapshot, with {@code force} even if its last one is recent. Returns the log index in the reply. */
+    /**
+     * Makes a member take a snapshot, with {@code force} even if its last one is recent. Returns the log index in the
+     * reply.
+     */
     public long snapshot(Member member, boolean force) throws IOException {
         return administer(client ->
                         client.getSnapshotManagementApi(member.peer().getId()).create(force, TIMEOUT.toMillis()))
@@ -408,7 +418,9 @@ public class TestCluster implements AutoCloseable {
         return this;
     }
 
-    /** Tells the other nodes that node {@code number} serves files at {@code address}. Call this before the first start. */
+    /**
+     * Tells the other nodes that node {@code number} serves files at {@code address}. Call this before the first start.
+     */
     TestCluster advertise(int number, String address) {
         List<RaftPeer> advertised = new ArrayList<>(group.getPeers());
         advertised.removeIf(other -> other.getId().equals(peer(number).getId()));
@@ -462,7 +474,9 @@ public class TestCluster implements AutoCloseable {
         return node(number).files().put(FilePath.of(path), source, Attributes.NONE);
     }
 
-    /** Makes node {@code number} replace the beginning of its log with a snapshot. The log must have several segments. */
+    /**
+     * Makes node {@code number} replace the beginning of its log with a snapshot. The log must have several segments.
+     */
     void purge(int number) throws IOException {
         // A request for a snapshot gives way to log entries that are not applied yet.
         assertThat(node(number).files().awaitCurrent()).succeedsWithin(TIMEOUT);
@@ -483,7 +497,10 @@ public class TestCluster implements AutoCloseable {
                 () -> node(number).group().fullyCaughtUp());
     }
 
-    /** Waits until node {@code number} has pulled exactly so many files. The node counts a file after it has published it. */
+    /**
+     * Waits until node {@code number} has pulled exactly so many files. The node counts a file after it has published
+     * it.
+     */
     void awaitPulled(int number, long files) {
         Awaitility.await("the pulls of node " + number)
                 .atMost(TIMEOUT)
@@ -492,7 +509,8 @@ public class TestCluster implements AutoCloseable {
     }
 
     /**
-     * Waits until all running nodes have the same manifest, exactly these files on disk, the right bytes, and no partial files.
+     * Waits until all running nodes have the same manifest, exactly these files on disk, the right bytes, and no
+     * partial files.
      */
     void assertConverged(Map<String, byte[]> expected) {
         Map<String, String> digests = digests(expected);
@@ -580,8 +598,8 @@ public class TestCluster implements AutoCloseable {
     }
 
     /**
-     * Runs {@code action} for all these members at once. Ratis waits more than a second while it closes a server, and a leader keeps a processor
-     * busy when a follower has gone.
+     * Runs {@code action} for all these members at once. Ratis waits more than a second while it closes a server, and a
+     * leader keeps a processor busy when a follower has gone.
      */
     public static <M extends Member> void together(Collection<M> some, Action<M> action) {
         CompletableFuture.allOf(some.stream()

@@ -20,11 +20,12 @@ import org.awaitility.core.ConditionTimeoutException;
 import org.awaitility.core.TerminalFailureException;
 
 /**
- * The demo: {@code mvn -B -ntp -q -Pdemo verify}. Three nodes run on this machine. A compactor merges small Parquet files, each time in one
- * change. Meanwhile, DuckDB sums all rows on each node, and nodes are killed. They catch up alternately by log replay and from a snapshot.
+ * The demo: {@code mvn -B -ntp -q -Pdemo verify}. Three nodes run on this machine. A compactor merges small Parquet
+ * files, each time in one change. Meanwhile, DuckDB sums all rows on each node, and nodes are killed. They catch up
+ * alternately by log replay and from a snapshot.
  *
- * <p>Options: {@code --compactions N} and {@code --kills N}. The exit code is 0 if every sum over a view was right and all nodes have all files
- * undamaged.
+ * <p>Options: {@code --compactions N} and {@code --kills N}. The exit code is 0 if every sum over a view was right and
+ * all nodes have all files undamaged.
  */
 public final class Demo {
     static final String TLS = "-Dnode.tls=secret";
@@ -181,7 +182,10 @@ public final class Demo {
         watched.forEach(Watched::resume);
     }
 
-    /** Puts small files through the node {@code writer} and merges them, until the demo has made {@code count} compactions. */
+    /**
+     * Puts small files through the node {@code writer} and merges them, until the demo has made {@code count}
+     * compactions.
+     */
     private void compactUntil(long count, String writer, Commands nodes, Sales sales)
             throws IOException, SQLException, InterruptedException {
         while (compacted < count) {

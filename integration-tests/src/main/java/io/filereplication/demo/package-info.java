@@ -1,6 +1,6 @@
 /**
- * Programs that run clusters with the command-line jar. In the demo, DuckDB reads files while they are merged. In the losses campaign, the
- * origin of each new file dies at once.
+ * Programs that run clusters with the command-line jar. In the demo, DuckDB reads files while they are merged. In the
+ * losses campaign, the origin of each new file dies at once.
  */
 @NullMarked
 package io.filereplication.demo;

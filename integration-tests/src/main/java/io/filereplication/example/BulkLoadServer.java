@@ -25,7 +25,10 @@ import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.TimeDuration;
 
-/** A Ratis server whose log entries name replicated files. See "A log entry that names a file" in docs/advanced-embedding.md. */
+/**
+ * A Ratis server whose log entries name replicated files. See "A log entry that names a file" in
+ * docs/advanced-embedding.md.
+ */
 final class BulkLoadServer implements AutoCloseable {
     private static final RetryPolicy FOR_30_SECONDS =
             RetryPolicies.retryUpToMaximumCountWithFixedSleep(300, TimeDuration.ONE_SECOND.multiply(0.1));
@@ -54,7 +57,10 @@ final class BulkLoadServer implements AutoCloseable {
         server.start();
     }
 
-    /** Replicates a file under a name that is never used again, so that its log entry means the same bytes on every member and in every replay. */
+    /**
+     * Replicates a file under a name that is never used again, so that its log entry means the same bytes on every
+     * member and in every replay.
+     */
     FilePath upload(Path source) throws IOException, StorageException, InterruptedException {
         FilePath path = FilePath.of("loads/" + UUID.randomUUID());
         files.put(path, source, Attributes.NONE);
@@ -62,8 +68,8 @@ final class BulkLoadServer implements AutoCloseable {
     }
 
     /**
-     * Loads a file that {@link #upload} has returned. After an exception, the entry may still be committed, so call this again and never
-     * delete the file. A repeated entry has no effect.
+     * Loads a file that {@link #upload} has returned. After an exception, the entry may still be committed, so call
+     * this again and never delete the file. A repeated entry has no effect.
      */
     void load(FilePath uploaded) throws IOException {
         try (RaftClient client = client(members(), FOR_30_SECONDS)) {
@@ -72,8 +78,9 @@ final class BulkLoadServer implements AutoCloseable {
     }
 
     /**
-     * Deletes the files whose entries no member can apply again, and returns their number. Only the leader does so, because it has the newest
-     * members. Do not call this while a member is being added, which gets entries before it is in the configuration.
+     * Deletes the files whose entries no member can apply again, and returns their number. Only the leader does so,
+     * because it has the newest members. Do not call this while a member is being added, which gets entries before it
+     * is in the configuration.
      *
      * @throws IOException if a member does not reply. It may need every file
      */

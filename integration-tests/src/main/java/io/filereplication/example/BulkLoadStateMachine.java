@@ -46,11 +46,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A key-value store whose log entries are the paths of replicated files with lines {@code key=value}. A store on RocksDB would ingest an SST
- * file in the same place. {@link BulkLoadServer} writes the entries and deletes the files.
+ * A key-value store whose log entries are the paths of replicated files with lines {@code key=value}. A store on
+ * RocksDB would ingest an SST file in the same place. {@link BulkLoadServer} writes the entries and deletes the files.
  *
- * <p>The files are in another Raft group, which may be ahead of this one or behind it. So apply never decides anything from the presence of a
- * file: it waits until the file is here. A snapshot has the loaded data, and needs no file.
+ * <p>The files are in another Raft group, which may be ahead of this one or behind it. So apply never decides anything
+ * from the presence of a file: it waits until the file is here. A snapshot has the loaded data, and needs no file.
  */
 final class BulkLoadStateMachine extends BaseStateMachine {
     private static final Logger LOG = LoggerFactory.getLogger(BulkLoadStateMachine.class);
@@ -59,7 +59,10 @@ final class BulkLoadStateMachine extends BaseStateMachine {
 
     private final SimpleStateMachineStorage snapshots = new SimpleStateMachineStorage();
     private final Map<String, String> values = new ConcurrentHashMap<>();
-    /** The log index at which each path was loaded. A path stays after its file is deleted, because its entry may be repeated. */
+    /**
+     * The log index at which each path was loaded. A path stays after its file is deleted, because its entry may be
+     * repeated.
+     */
     private final Map<String, Long> loaded = new ConcurrentHashMap<>();
 
     private final CompletableFuture<Void> stopping = new CompletableFuture<>();
@@ -72,7 +75,10 @@ final class BulkLoadStateMachine extends BaseStateMachine {
         files = replicated;
     }
 
-    /** Ends the wait for a file. Call this before the server closes, because Ratis waits for the apply of each committed entry. */
+    /**
+     * Ends the wait for a file. Call this before the server closes, because Ratis waits for the apply of each committed
+     * entry.
+     */
     void stopWaiting() {
         stopping.complete(null);
     }
@@ -107,7 +113,10 @@ final class BulkLoadStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Returns null only if the server stops. A timeout must not end the wait, because the other members have loaded the file. */
+    /**
+     * Returns null only if the server stops. A timeout must not end the wait, because the other members have loaded the
+     * file.
+     */
     private @Nullable String awaitContent(FilePath path) {
         FileReplication replicated = Objects.requireNonNull(files);
         while (!stopping.isDone()) {
@@ -198,7 +207,10 @@ final class BulkLoadStateMachine extends BaseStateMachine {
         }
     }
 
-    /** The snapshot is durable on return, because Ratis then purges the log, and the files of the purged entries are deleted. */
+    /**
+     * The snapshot is durable on return, because Ratis then purges the log, and the files of the purged entries are
+     * deleted.
+     */
     @Override
     public long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();

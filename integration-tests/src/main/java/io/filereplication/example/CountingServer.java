@@ -31,8 +31,8 @@ import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * A Ratis server with a counter in one group and replicated files in other groups. File groups can be added and removed while the server
- * runs.
+ * A Ratis server with a counter in one group and replicated files in other groups. File groups can be added and removed
+ * while the server runs.
  *
  * <p>Thread-safe.
  */

@@ -42,8 +42,8 @@ import org.apache.ratis.util.MD5FileUtil;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An application's own state machine that counts rows and holds the manifest. The application attaches a number of rows to each change, so
- * one log entry changes the files and the count together.
+ * An application's own state machine that counts rows and holds the manifest. The application attaches a number of rows
+ * to each change, so one log entry changes the files and the count together.
  */
 final class FilesInsideStateMachine extends BaseStateMachine {
     private final AtomicLong rows = new AtomicLong();
@@ -206,8 +206,8 @@ final class FilesInsideStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Writes the count and the manifest. The manifest comes last, because it is read to the end of the file. A manifest without a history is
-     * empty and is left out, so that members without this library can still read the snapshot.
+     * Writes the count and the manifest. The manifest comes last, because it is read to the end of the file. A manifest
+     * without a history is empty and is left out, so that members without this library can still read the snapshot.
      */
     private void writeSnapshot(OutputStream out) throws IOException {
         DataOutputStream data = new DataOutputStream(out);

@@ -38,8 +38,8 @@ import org.rocksdb.RocksDBException;
 import org.rocksdb.WriteOptions;
 
 /**
- * A key-value store on RocksDB. The log entry {@code colour=red} sets a value, {@code colour} deletes it, and the query {@code colour} returns
- * it. The snapshots are RocksDB checkpoints, which share their files with the database:
+ * A key-value store on RocksDB. The log entry {@code colour=red} sets a value, {@code colour} deletes it, and the query
+ * {@code colour} returns it. The snapshots are RocksDB checkpoints, which share their files with the database:
  *
  * <pre>
  * sm/checkpoint-3-1042/   the newest snapshot, with the effect of all log entries up to term 3, index 1042
@@ -47,8 +47,8 @@ import org.rocksdb.WriteOptions;
  * db/                     the open database
  * </pre>
  *
- * <p>Each start makes {@code db} anew from the newest checkpoint, and Ratis applies the rest of the log. So no entry is applied twice or left
- * out, wherever the last process ended, and the database needs no log of its own.
+ * <p>Each start makes {@code db} anew from the newest checkpoint, and Ratis applies the rest of the log. So no entry is
+ * applied twice or left out, wherever the last process ended, and the database needs no log of its own.
  */
 public final class RocksStateMachine extends BaseStateMachine {
     private static final Pattern CHECKPOINT = Pattern.compile("checkpoint-(\\d+)-(\\d+)");
@@ -76,8 +76,9 @@ public final class RocksStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Ratis is about to replace the files below {@code sm}. Queries still read the old state, until {@link #reinitialize}. Ratis calls this on
-     * another thread, so it must wait for a checkpoint that is being loaded or written.
+     * Ratis is about to replace the files below {@code sm}. Queries still read the old state, until
+     * {@link #reinitialize}. Ratis calls this on another thread, so it must wait for a checkpoint that is being loaded
+     * or written.
      */
     @Override
     public synchronized void pause() {
@@ -86,7 +87,10 @@ public final class RocksStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Ratis has replaced the files below {@code sm}, and deletes the log entries that led to them. It does not fsync the files. */
+    /**
+     * Ratis has replaced the files below {@code sm}, and deletes the log entries that led to them. It does not fsync
+     * the files.
+     */
     @Override
     public synchronized void reinitialize() throws IOException {
         try (Stream<Path> files = Files.walk(snapshots)) {
@@ -152,7 +156,10 @@ public final class RocksStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Ratis calls this on the thread that applies the log, so the checkpoint has the effect of exactly the entries that its name says. */
+    /**
+     * Ratis calls this on the thread that applies the log, so the checkpoint has the effect of exactly the entries that
+     * its name says.
+     */
     @Override
     public synchronized long takeSnapshot() throws IOException {
         TermIndex applied = getLastAppliedTermIndex();

@@ -33,12 +33,12 @@ import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A key-value store on SQLite, with the log entries and queries of {@link RocksStateMachine}. The database is one file outside the Raft
- * directory, and changes in place. It has no snapshot files: a snapshot only makes the database durable, and a copy is written when
- * another member needs one.
+ * A key-value store on SQLite, with the log entries and queries of {@link RocksStateMachine}. The database is one file
+ * outside the Raft directory, and changes in place. It has no snapshot files: a snapshot only makes the database
+ * durable, and a copy is written when another member needs one.
  *
- * <p>Each transaction also stores the term and index of its log entry. So the database and each copy of it name their own last entry,
- * and no entry is applied twice or left out, wherever the last process ended.
+ * <p>Each transaction also stores the term and index of its log entry. So the database and each copy of it name their
+ * own last entry, and no entry is applied twice or left out, wherever the last process ended.
  */
 public class SqliteStateMachine extends BaseStateMachine implements Checkpoints {
     private static final String COPY = "database.sqlite";
@@ -134,7 +134,10 @@ public class SqliteStateMachine extends BaseStateMachine implements Checkpoints 
         return snapshots().takeSnapshot(this::flush);
     }
 
-    /** Makes all applied entries durable, including those that Ratis does not pass to the state machine. Returns the last index. */
+    /**
+     * Makes all applied entries durable, including those that Ratis does not pass to the state machine. Returns the
+     * last index.
+     */
     private long flush() throws IOException {
         synchronized (lock) {
             TermIndex applied = getLastAppliedTermIndex();

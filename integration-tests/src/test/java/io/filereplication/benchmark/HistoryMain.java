@@ -13,7 +13,10 @@ import java.util.stream.IntStream;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 
-/** A single node with the default settings: {@code HistoryMain DIRECTORY}. The command {@code heap CHANGES} returns the peak growth of the live heap. */
+/**
+ * A single node with the default settings: {@code HistoryMain DIRECTORY}. The command {@code heap CHANGES} returns the
+ * peak growth of the live heap.
+ */
 final class HistoryMain {
     private HistoryMain() {}
 

@@ -67,7 +67,9 @@ class EmbeddingIT {
         }
     }
 
-    /** No future may complete on a thread that other calls need, such as a thread of Ratis's client or the JDK's timer. */
+    /**
+     * No future may complete on a thread that other calls need, such as a thread of Ratis's client or the JDK's timer.
+     */
     @Test
     void callbacksAndContinuationsMayPutFilesAndWaitForThem() throws Exception {
         startOne(new FileEvents() {

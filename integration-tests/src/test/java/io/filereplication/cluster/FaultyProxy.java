@@ -26,8 +26,8 @@ import org.awaitility.Awaitility;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A TCP proxy on loopback that simulates network faults. A {@link Fault} hits a connection after a given number of bytes from the server. An
- * {@link Outage} hits all connections while it lasts. Tests may change both at any time.
+ * A TCP proxy on loopback that simulates network faults. A {@link Fault} hits a connection after a given number of
+ * bytes from the server. An {@link Outage} hits all connections while it lasts. Tests may change both at any time.
  */
 public final class FaultyProxy implements AutoCloseable {
     private static final int BUFFER_BYTES = 16 * 1024;
@@ -55,7 +55,10 @@ public final class FaultyProxy implements AutoCloseable {
         NONE,
         /** Resets the connection. */
         RESET,
-        /** Flips one bit in the last byte before the fault, or in the first byte that the proxy forwards after the injection. */
+        /**
+         * Flips one bit in the last byte before the fault, or in the first byte that the proxy forwards after the
+         * injection.
+         */
         CORRUPTION,
         /** Drops all bytes in both directions, and keeps the connection open. */
         STALL,
@@ -115,7 +118,10 @@ public final class FaultyProxy implements AutoCloseable {
         fault = next;
     }
 
-    /** Delays each reset until {@code condition} is true. A reset destroys the forwarded bytes that are still in the kernel's buffers. */
+    /**
+     * Delays each reset until {@code condition} is true. A reset destroys the forwarded bytes that are still in the
+     * kernel's buffers.
+     */
     void resetOnlyWhen(Callable<Boolean> condition) {
         mayReset = condition;
     }
@@ -125,7 +131,10 @@ public final class FaultyProxy implements AutoCloseable {
         fault = Fault.NONE;
     }
 
-    /** Stalls each present connection as soon as its client sends {@code text}, like a firewall that has forgotten it. New connections work. */
+    /**
+     * Stalls each present connection as soon as its client sends {@code text}, like a firewall that has forgotten it.
+     * New connections work.
+     */
     void forget(String text) {
         links.forEach(link -> link.fatalText = text);
     }

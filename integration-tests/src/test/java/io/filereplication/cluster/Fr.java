@@ -26,7 +26,10 @@ public final class Fr {
 
     public record Said(int code, String out, String err) {}
 
-    /** The library comes from the class path, and the packages of the commands always from the jar, which also has their dependencies. */
+    /**
+     * The library comes from the class path, and the packages of the commands always from the jar, which also has their
+     * dependencies.
+     */
     private static ClassLoader commands() {
         ClassLoader library = new ClassLoader(Fr.class.getClassLoader()) {
             @Override

@@ -11,8 +11,8 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 
 /**
- * One of two nodes with their own IP addresses. Also a main class, whose process ends at the end of standard input. Arguments: number,
- * directory, group id, and the first three bytes of the addresses.
+ * One of two nodes with their own IP addresses. Also a main class, whose process ends at the end of standard input.
+ * Arguments: number, directory, group id, and the first three bytes of the addresses.
  */
 public final class NamespacedNode {
     private NamespacedNode() {}

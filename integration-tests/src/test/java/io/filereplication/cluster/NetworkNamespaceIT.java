@@ -29,8 +29,8 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * The network cable is pulled in the middle of a file. Two nodes run in two network namespaces with a virtual Ethernet between them. The
- * test needs root and {@code ip}, and is skipped without them.
+ * The network cable is pulled in the middle of a file. Two nodes run in two network namespaces with a virtual Ethernet
+ * between them. The test needs root and {@code ip}, and is skipped without them.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs namespaces")
 @Tag("root")

@@ -46,8 +46,8 @@ class SecretsIT {
     private final Map<String, byte[]> expected = new TreeMap<>();
 
     /**
-     * Ten rotations of three steps each, while all nodes put files. At each step, a different node gets the new secrets file
-     * later than the others.
+     * Ten rotations of three steps each, while all nodes put files. At each step, a different node gets the new secrets
+     * file later than the others.
      */
     @Test
     @Timeout(value = 5, unit = TimeUnit.MINUTES)
@@ -87,7 +87,10 @@ class SecretsIT {
         }
     }
 
-    /** Ids in the secrets file at each step. A rotation adds the new secret at the end, moves it to the front, and removes the old one. */
+    /**
+     * Ids in the secrets file at each step. A rotation adds the new secret at the end, moves it to the front, and
+     * removes the old one.
+     */
     private static List<List<String>> steps() {
         List<List<String>> steps = new ArrayList<>(List.of(List.of("k0")));
         for (int i = 0; i < ROTATIONS; i++) {

@@ -77,7 +77,10 @@ class SecurityIT {
         cluster.assertConverged(expected);
     }
 
-    /** Only Raft's port requires a client certificate. At the data stream port, clients need the secret. See SECURITY.md. */
+    /**
+     * Only Raft's port requires a client certificate. At the data stream port, clients need the secret. See
+     * SECURITY.md.
+     */
     @Test
     @Tag("slow")
     void whoHasNotTheRightCertificateIsRefusedAtRaftsPortAndGetsNoFile() throws Exception {
@@ -132,8 +135,8 @@ class SecurityIT {
     }
 
     /**
-     * With mutual TLS, the data stream port encrypts everything, and the server shows its certificate. Ratis does not ask the client for a
-     * certificate there, so the secret authenticates the client.
+     * With mutual TLS, the data stream port encrypts everything, and the server shows its certificate. Ratis does not
+     * ask the client for a certificate there, so the secret authenticates the client.
      */
     @Test
     @Tag("slow")
@@ -197,7 +200,10 @@ class SecurityIT {
         }
     }
 
-    /** Rotates the secret by the three steps in the Javadoc of {@link ClusterSecrets}. Each step reaches all nodes before the next begins. */
+    /**
+     * Rotates the secret by the three steps in the Javadoc of {@link ClusterSecrets}. Each step reaches all nodes
+     * before the next begins.
+     */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @Timeout(value = 5, unit = TimeUnit.MINUTES)

@@ -56,7 +56,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Files beside the group of servers with unusual, but valid settings of Ratis. {@code SetupCheckTest} has the settings that are rejected. */
+/**
+ * Files beside the group of servers with unusual, but valid settings of Ratis. {@code SetupCheckTest} has the settings
+ * that are rejected.
+ */
 @Timeout(300)
 class ServerSettingsIT {
     @TempDir
@@ -68,7 +71,9 @@ class ServerSettingsIT {
     private List<String> volumes = List.of("raft");
     /** Contains "client" and "admin" if these roles have ports of their own. */
     private String ownPorts = "";
-    /** False if only the plugin knows the addresses of these ports, as in a group whose configuration never had them. */
+    /**
+     * False if only the plugin knows the addresses of these ports, as in a group whose configuration never had them.
+     */
     private boolean groupHasOwnPorts = true;
 
     /** Changes the peer with this id. */

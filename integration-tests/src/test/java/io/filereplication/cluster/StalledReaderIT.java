@@ -44,8 +44,8 @@ class StalledReaderIT {
     private final Map<String, byte[]> expected = new TreeMap<>();
 
     /**
-     * The reader holds a permit and a thread until the stall limit, and other peers are still served. The limit is 30 s, so this
-     * test takes 40 s.
+     * The reader holds a permit and a thread until the stall limit, and other peers are still served. The limit is 30
+     * s, so this test takes 40 s.
      */
     @Test
     void aReaderThatStallsIsGivenUpAndEverybodyElseIsServed() throws Exception {

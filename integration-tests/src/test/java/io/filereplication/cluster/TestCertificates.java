@@ -45,8 +45,8 @@ import org.bouncycastle.asn1.x509.V3TBSCertificateGenerator;
 import org.bouncycastle.asn1.x9.X9ObjectIdentifiers;
 
 /**
- * A private certificate authority with a certificate for each node. Another authority signs certificates whose name begins with {@code
- * stranger}.
+ * A private certificate authority with a certificate for each node. Another authority signs certificates whose name
+ * begins with {@code stranger}.
  */
 public final class TestCertificates {
     static final String STRANGER = "stranger";
@@ -135,7 +135,10 @@ public final class TestCertificates {
         return parameters;
     }
 
-    /** One-way TLS at the data stream port only. The node {@code name} has a certificate as a server, and none as a client. */
+    /**
+     * One-way TLS at the data stream port only. The node {@code name} has a certificate as a server, and none as a
+     * client.
+     */
     Parameters streamTls(String name) {
         Parameters parameters = streamClientWithoutCertificate(true);
         NettyConfigKeys.DataStream.Server.setTlsConf(
@@ -161,7 +164,10 @@ public final class TestCertificates {
         return parameters;
     }
 
-    /** TLS for a client with the certificate of {@code name}, or without one if the name is empty. The client trusts our authority. */
+    /**
+     * TLS for a client with the certificate of {@code name}, or without one if the name is empty. The client trusts our
+     * authority.
+     */
     SSLContext client(String name) throws GeneralSecurityException, IOException {
         KeyStore own = KeyStore.getInstance("PKCS12");
         own.load(null, PASSWORD);

@@ -24,10 +24,11 @@ import java.util.Set;
 import java.util.concurrent.Callable;
 
 /**
- * A main class for a process with TRACE logs. Two nodes replicate and rotate their secret. A third node has a wrong secret. Arguments: a
- * directory, and the process's log file.
+ * A main class for a process with TRACE logs. Two nodes replicate and rotate their secret. A third node has a wrong
+ * secret. Arguments: a directory, and the process's log file.
  *
- * <p>For each node, writes a file with all keys that were derived from secrets in sessions with this node as the server.
+ * <p>For each node, writes a file with all keys that were derived from secrets in sessions with this node as the
+ * server.
  */
 public final class TracedNodes {
     static final String OLD = "5ec4e7".repeat(11) + "01";
@@ -69,7 +70,10 @@ public final class TracedNodes {
         }
     }
 
-    /** Writes {@code text} to the secrets files of nodes 1 and 2. Puts files until both have {@code seen} the change, then one more. */
+    /**
+     * Writes {@code text} to the secrets files of nodes 1 and 2. Puts files until both have {@code seen} the change,
+     * then one more.
+     */
     private static void rotate(TestCluster cluster, Path directory, String text, Callable<Boolean> seen)
             throws Exception {
         for (int i = 1; i <= 2; i++) {

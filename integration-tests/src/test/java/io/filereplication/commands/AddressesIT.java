@@ -16,7 +16,10 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Listen addresses, and nodes that restart at another address, like pods. On Linux, all of 127.0.0.0/8 is the local machine. */
+/**
+ * Listen addresses, and nodes that restart at another address, like pods. On Linux, all of 127.0.0.0/8 is the local
+ * machine.
+ */
 @Tag("slow")
 class AddressesIT {
     @TempDir

@@ -32,13 +32,16 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * The medium is full for a moment, so one fsync fails. Afterwards the bytes can still be read, and the next fsync succeeds,
- * but after a remount the file contains zeros. The node must therefore write the bytes again. Needs root and a loop device.
+ * The medium is full for a moment, so one fsync fails. Afterwards the bytes can still be read, and the next fsync
+ * succeeds, but after a remount the file contains zeros. The node must therefore write the bytes again. Needs root and
+ * a loop device.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs a loop device")
 @Tag("root")
 class FailedFsyncIT {
-    /** Only the fsync of a file of this size fails. A node writes further bytes with direct I/O, which fails earlier. */
+    /**
+     * Only the fsync of a file of this size fails. A node writes further bytes with direct I/O, which fails earlier.
+     */
     private static final int FILE_BYTES = 4 << 20;
 
     @TempDir
@@ -123,8 +126,8 @@ class FailedFsyncIT {
     }
 
     /**
-     * An ext4 of 64 MiB in a tmpfs of 32 MiB. The ext4 has no journal, because a failed write to its journal would make the file system
-     * read-only.
+     * An ext4 of 64 MiB in a tmpfs of 32 MiB. The ext4 has no journal, because a failed write to its journal would make
+     * the file system read-only.
      */
     private static final class OvercommittedDisk implements AutoCloseable {
         private static final long LEFT_BYTES = 2 << 20;

@@ -36,7 +36,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Nodes and commands of a release and of this build work together. The Maven profile {@code mixed} builds the released jar. */
+/**
+ * Nodes and commands of a release and of this build work together. The Maven profile {@code mixed} builds the released
+ * jar.
+ */
 @EnabledIfSystemProperty(named = "released.jar", matches = ".+")
 class MixedClusterIT {
     private static final List<String> NODES = List.of("n1", "n2", "n3");
@@ -127,7 +130,9 @@ class MixedClusterIT {
         }
     }
 
-    /** One node after the other gets the new build, and then the old one again. Files are put and deleted all the time. */
+    /**
+     * One node after the other gets the new build, and then the old one again. Files are put and deleted all the time.
+     */
     @Test
     void aGroupIsUpgradedAndGoesBackUnderLoad() throws Exception {
         // As with the default settings, nobody is away for long enough to need a snapshot.
@@ -174,7 +179,10 @@ class MixedClusterIT {
         }
     }
 
-    /** This build leaves second names of published files in {@code kept/}, and both builds leave moved and deleted files there. */
+    /**
+     * This build leaves second names of published files in {@code kept/}, and both builds leave moved and deleted files
+     * there.
+     */
     @Test
     void eachBuildStartsOnTheFilesOfAKilledNodeOfTheOther() throws Exception {
         entriesBehindSnapshot = 200_000;
@@ -309,7 +317,9 @@ class MixedClusterIT {
         commands.on(node, "verify", directory + "/").succeeds();
     }
 
-    /** Afterwards a new member needs a snapshot, because the log of {@code node} no longer begins at its first entry. */
+    /**
+     * Afterwards a new member needs a snapshot, because the log of {@code node} no longer begins at its first entry.
+     */
     private void putUntilPurged(String node) throws Exception {
         String source = commands.file("filler", "filler").toString();
         commands.await(node + " has purged its log", () -> {
@@ -324,8 +334,9 @@ class MixedClusterIT {
     }
 
     /**
-     * Writes through all nodes until it is closed, and records the acknowledged writes. Each node has several writers of small files, so that
-     * it combines their puts and deletes. One more writer pipes large files to one node after another, which forwards them while they arrive.
+     * Writes through all nodes until it is closed, and records the acknowledged writes. Each node has several writers
+     * of small files, so that it combines their puts and deletes. One more writer pipes large files to one node after
+     * another, which forwards them while they arrive.
      */
     private final class Load implements AutoCloseable {
         private static final int WRITERS_PER_NODE = 4;
@@ -344,7 +355,9 @@ class MixedClusterIT {
         private volatile boolean isOver;
         private final Future<Void> rounds = threads.submit(this::writeRounds);
 
-        /** A round ends with its slowest write. Writers that never wait would leave a starting node no processor time. */
+        /**
+         * A round ends with its slowest write. Writers that never wait would leave a starting node no processor time.
+         */
         private Void writeRounds() throws InterruptedException, ExecutionException {
             for (int round = 0; !isOver; round++) {
                 String origin = NODES.get(round % NODES.size());

@@ -101,7 +101,10 @@ class NamesAndExitCodesIT {
                 .collect(Collectors.toList());
     }
 
-    /** Without a UTF-8 locale, Java replaces every non-ASCII byte with the same character, so two names could become one. */
+    /**
+     * Without a UTF-8 locale, Java replaces every non-ASCII byte with the same character, so two names could become
+     * one.
+     */
     @Test
     @EnabledOnOs(value = OS.LINUX, disabledReason = "needs a Java whose file names follow the locale")
     void withoutAUtf8LocaleNamesBeyondAsciiAreRefusedAndOthersWork() throws Exception {

@@ -14,22 +14,23 @@ import javax.tools.StandardJavaFileManager;
 import javax.tools.ToolProvider;
 
 /**
- * A future build whose log format is one higher than that of the present build. It consists of the present sources with the two edits that
- * every new format needs, and really writes the new format.
+ * A future build whose log format is one higher than that of the present build. It consists of the present sources with
+ * the two edits that every new format needs, and really writes the new format.
  *
  * <p><b>To add a log format to the product:</b>
  *
  * <ol>
  *   <li>Raise {@code LogEntries.FORMAT}.
- *   <li>Add the new fields to {@code manifest.proto}. In {@code LogEntries.encode}, give the changes that use them the new format. The
- *       writer refuses such changes until the format is enabled.
+ *   <li>Add the new fields to {@code manifest.proto}. In {@code LogEntries.encode}, give the changes that use them the
+ *       new format. The writer refuses such changes until the format is enabled.
  *   <li>If there are new messages, let {@code LogEntries.hasUnknownFields} and {@code SnapshotReader} look into them.
- *   <li>Write new fields or blocks of a snapshot only if {@code SnapshotCut.enabledFormat()} is at least the new format. The same
- *       applies to everything else that a node stores.
+ *   <li>Write new fields or blocks of a snapshot only if {@code SnapshotCut.enabledFormat()} is at least the new
+ *       format. The same applies to everything else that a node stores.
  *   <li>Add the golden files of the new format to {@code GoldenFilesTest}, and the format to docs/internals/formats.md.
  * </ol>
  *
- * <p>{@code ManifestFormatTest}, {@code FormatUpgradeTest} and {@link NextFormatIT} then guard the upgrade and the way back.
+ * <p>{@code ManifestFormatTest}, {@code FormatUpgradeTest} and {@link NextFormatIT} then guard the upgrade and the way
+ * back.
  */
 final class NextFormat {
     /** A file with this attribute needs the next format. It stands for a new field. */

@@ -14,7 +14,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Old and new nodes in one cluster: the upgrade to a build with a new log format, the way back, and the moment after which there is none.
+ * Old and new nodes in one cluster: the upgrade to a build with a new log format, the way back, and the moment after
+ * which there is none.
  *
  * <p>The old build is the present one, or the jar that the system property {@code old.jar} names.
  */

@@ -26,8 +26,9 @@ import software.amazon.awssdk.regions.Region;
 import software.amazon.awssdk.services.s3.S3Client;
 
 /**
- * Real S3 clients against three nodes, with the settings of docs/s3.md. Each client has a script in {@code s3-clients}, which finds the
- * nodes in the variables {@code N1} to {@code N3}, and files to upload in {@code tree}. A client that is not in the path is skipped.
+ * Real S3 clients against three nodes, with the settings of docs/s3.md. Each client has a script in {@code s3-clients},
+ * which finds the nodes in the variables {@code N1} to {@code N3}, and files to upload in {@code tree}. A client that
+ * is not in the path is skipped.
  */
 @EnabledIfSystemProperty(named = "s3.clients", matches = "true")
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)

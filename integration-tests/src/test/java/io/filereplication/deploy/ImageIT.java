@@ -19,9 +19,9 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Follows docs/deploy/Dockerfile in a root file system of its own, because few build machines have a container engine. Then runs the
- * container of docs/deploy/kubernetes.yaml there: with a read-only root, as a user without a name, and with volumes that belong to
- * root and to the user's group.
+ * Follows docs/deploy/Dockerfile in a root file system of its own, because few build machines have a container engine.
+ * Then runs the container of docs/deploy/kubernetes.yaml there: with a read-only root, as a user without a name, and
+ * with volumes that belong to root and to the user's group.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs namespaces")
 @Tag("root")
@@ -43,7 +43,9 @@ class ImageIT {
             image=(JAVA_HOME="$JAVA_HOME" PATH=/usr/local/bin:/usr/bin:/bin)
             """;
 
-    /** What Kubernetes mounts, with the rights that it gives to a group. Docker's {@code --tmpfs} adds {@code noexec}. */
+    /**
+     * What Kubernetes mounts, with the rights that it gives to a group. Docker's {@code --tmpfs} adds {@code noexec}.
+     */
     private static final String VOLUMES = """
             for d in raft files secret tmp; do mount -t tmpfs -o noexec none root/$d; done
             chmod 1777 root/tmp

@@ -19,7 +19,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** docs/deploy/kubernetes.yaml has only fields that Kubernetes knows, and the rules without which a group never forms or loses files. */
+/**
+ * docs/deploy/kubernetes.yaml has only fields that Kubernetes knows, and the rules without which a group never forms or
+ * loses files.
+ */
 class KubernetesManifestsTest {
     static final Path FILE = Path.of("../docs/deploy/kubernetes.yaml");
 

@@ -27,8 +27,8 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Runs the nodes of docs/deploy/kubernetes.yaml as processes, with the arguments of the file, and imitates what Kubernetes does to
- * them. On Linux, all of 127.0.0.0/8 is the local machine, so each pod has its own address.
+ * Runs the nodes of docs/deploy/kubernetes.yaml as processes, with the arguments of the file, and imitates what
+ * Kubernetes does to them. On Linux, all of 127.0.0.0/8 is the local machine, so each pod has its own address.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs 127.0.1.1")
 @Tag("slow")
@@ -62,8 +62,8 @@ class PodsIT {
     }
 
     /**
-     * Starts the container of {@code pod}, at {@code address}, without the argument {@code missing}. Volumes are directories of the
-     * test.
+     * Starts the container of {@code pod}, at {@code address}, without the argument {@code missing}. Volumes are
+     * directories of the test.
      */
     private void start(Commands commands, String pod, String address, String missing) throws Exception {
         addresses.put(pod, address);

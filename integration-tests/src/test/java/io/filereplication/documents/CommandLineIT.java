@@ -12,7 +12,10 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. Also runs the README's commands there. */
+/**
+ * Runs the shell blocks of docs/cli.md: starts a cluster, and puts, fetches and restores files. Also runs the README's
+ * commands there.
+ */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
 class CommandLineIT {
     @TempDir
@@ -52,7 +55,10 @@ class CommandLineIT {
         }
     }
 
-    /** Returns a script that runs the lines after a prompt, and writes them with their output into the file {@code transcript}. */
+    /**
+     * Returns a script that runs the lines after a prompt, and writes them with their output into the file
+     * {@code transcript}.
+     */
     private static String writingTranscript(Documents.Block session) {
         String commands = session.text()
                 .lines()

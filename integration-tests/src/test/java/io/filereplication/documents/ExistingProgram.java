@@ -39,7 +39,10 @@ import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.TimeDuration;
 
-/** A member of a Ratis program with one group and a counter. It runs without the plugin, or with a snippet of the manual. */
+/**
+ * A member of a Ratis program with one group and a counter. It runs without the plugin, or with a snippet of the
+ * manual.
+ */
 final class ExistingProgram implements AutoCloseable {
     private static final String BUILDER = "FileReplicationServer.newBuilder()";
 

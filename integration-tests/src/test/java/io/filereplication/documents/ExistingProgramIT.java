@@ -38,7 +38,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A Ratis program that has a log and snapshots gets a snippet of the manual, correctly and with its likely mistakes. */
+/**
+ * A Ratis program that has a log and snapshots gets a snippet of the manual, correctly and with its likely mistakes.
+ */
 @Timeout(300)
 class ExistingProgramIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);

@@ -19,7 +19,9 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Unpacks {@code file-replication-VERSION.tar.gz}, which {@code mvn package} makes, with the commands of docs/cli.md. */
+/**
+ * Unpacks {@code file-replication-VERSION.tar.gz}, which {@code mvn package} makes, with the commands of docs/cli.md.
+ */
 class InstallationIT {
     /** An installation must not depend on its path. */
     private static final String HOME = "a user's home";

@@ -22,8 +22,8 @@ import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Tests docs/runbook.md and docs/operations.md. The test causes each incident, runs the document's commands, and checks the result. The
- * nodes run the command-line jar, with settings from files and mutual TLS.
+ * Tests docs/runbook.md and docs/operations.md. The test causes each incident, runs the document's commands, and checks
+ * the result. The nodes run the command-line jar, with settings from files and mutual TLS.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc and GNU tools")
 @Tag("slow")
@@ -187,7 +187,10 @@ class OperationsIT {
                                 .containsKey("group")));
     }
 
-    /** Creates the nodes' directories. The nodes begin without TLS, and get it in the first incident. The certificate is for another incident. */
+    /**
+     * Creates the nodes' directories. The nodes begin without TLS, and get it in the first incident. The certificate is
+     * for another incident.
+     */
     private void makeNodes(ShellScript script) throws Exception {
         String settings = Documents.blocks(DOCUMENT, "properties").get(0).text();
         assertThat(settings).contains("node.tls = secret");
@@ -205,7 +208,10 @@ class OperationsIT {
                 """);
     }
 
-    /** The disk has few inodes, and another program takes all but five. The big file then uses up the budget of the old views. */
+    /**
+     * The disk has few inodes, and another program takes all but five. The big file then uses up the budget of the old
+     * views.
+     */
     @Test
     void followedViewsSurviveAFullDiskAndStayWithinTheirBudget() throws Exception {
         List<String> shell = new ArrayList<>(shellWithMounts());

@@ -15,7 +15,10 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** The metrics and settings that docs/operations.md and docs/runbook.md name exist, and docs/reference.md lists every metric. */
+/**
+ * The metrics and settings that docs/operations.md and docs/runbook.md name exist, and docs/reference.md lists every
+ * metric.
+ */
 class OperationsTest {
     private static final String DOCUMENT = "docs/operations.md";
     private static final String RUNBOOK = "docs/runbook.md";

@@ -280,7 +280,9 @@ class ReadmeTest {
         return CODE.matcher(text).results().map(found -> found.group(1)).toList();
     }
 
-    /** Returns the source of a test class, and of the contract whose tests it inherits. Empty if there is no such class. */
+    /**
+     * Returns the source of a test class, and of the contract whose tests it inherits. Empty if there is no such class.
+     */
     private static String source(String testClass) throws IOException {
         for (String module : List.of("replication-core", "ratis-manifest", "integration-tests")) {
             try (Stream<Path> files = Files.walk(Documents.root().resolve(module + "/src/test/java"))) {

@@ -21,7 +21,9 @@ import org.junit.jupiter.api.io.TempDir;
 class RestartLogIT {
     private static final Pattern LOGGER = Pattern.compile("<logger name=\"(.+?)\" level=\"(\\w+)\"/>");
     private static final Pattern LINE = Pattern.compile("(?m)^\\S+ (INFO|WARN|ERROR) (\\S+) - (.*)");
-    /** These warnings report that several seconds have passed without progress, which is true on an overloaded machine. */
+    /**
+     * These warnings report that several seconds have passed without progress, which is true on an overloaded machine.
+     */
     private static final Pattern OVERLOAD = Pattern.compile(
             "The disk of .* hangs|A port is blocked|did not close within"
                     + "|still run.* after .*close|shutdown timeout|Failed to shut down EventLoopGroup|is not yet completed in"

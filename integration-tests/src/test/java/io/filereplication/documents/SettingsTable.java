@@ -15,8 +15,8 @@ import java.util.stream.Stream;
 import org.apache.ratis.util.SizeInBytes;
 
 /**
- * Generates the table of settings in docs/reference.md from {@link FileReplicationConfigKeys}. Names and defaults come from reflection,
- * order and descriptions from the source file.
+ * Generates the table of settings in docs/reference.md from {@link FileReplicationConfigKeys}. Names and defaults come
+ * from reflection, order and descriptions from the source file.
  */
 final class SettingsTable {
     private static final String SOURCE =

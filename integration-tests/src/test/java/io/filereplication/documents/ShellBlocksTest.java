@@ -9,8 +9,9 @@ import java.util.Set;
 import org.junit.jupiter.api.Test;
 
 /**
- * Documents contain shell blocks only where a test runs them: two in README.md (ReadmeTest), and all in docs/cli.md (CommandLineIT),
- * docs/operations.md and docs/runbook.md (OperationsIT), and docs/reading.md (ReadingIT). The exception is docs/internals/benchmarks.md.
+ * Documents contain shell blocks only where a test runs them: two in README.md (ReadmeTest), and all in docs/cli.md
+ * (CommandLineIT), docs/operations.md and docs/runbook.md (OperationsIT), and docs/reading.md (ReadingIT). The
+ * exception is docs/internals/benchmarks.md.
  */
 class ShellBlocksTest {
     private static final int IN_README = 2;

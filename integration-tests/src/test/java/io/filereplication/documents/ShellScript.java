@@ -19,8 +19,9 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Runs shell blocks of a document as one script, in a temporary directory and with free ports. The script ends at the first command
- * that fails, or when a node dies. The command {@code fr} is in the path, and uses a {@link CommandServer}. Nodes that the script has started end with the script.
+ * Runs shell blocks of a document as one script, in a temporary directory and with free ports. The script ends at the
+ * first command that fails, or when a node dies. The command {@code fr} is in the path, and uses a
+ * {@link CommandServer}. Nodes that the script has started end with the script.
  */
 final class ShellScript implements AutoCloseable {
     /** A port in the documents, such as 6203: 6, number of the node, 0, number of the port. */

@@ -22,8 +22,8 @@ import javax.tools.SimpleJavaFileObject;
 import javax.tools.ToolProvider;
 
 /**
- * Compiles the Java snippets of the documents. A snippet that begins with its imports is a whole file. Every other one becomes the body
- * of a method, and gets imports and the variables in {@link #GIVEN}.
+ * Compiles the Java snippets of the documents. A snippet that begins with its imports is a whole file. Every other one
+ * becomes the body of a method, and gets imports and the variables in {@link #GIVEN}.
  */
 final class Snippets {
     private static final String IMPORTS = """

@@ -26,7 +26,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The recipe for a log entry that names a file: every member loads the same data, however far its files are behind or ahead. */
+/**
+ * The recipe for a log entry that names a file: every member loads the same data, however far its files are behind or
+ * ahead.
+ */
 @Timeout(300)
 class BulkLoadIT {
     @TempDir

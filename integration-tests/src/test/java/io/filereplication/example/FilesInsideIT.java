@@ -30,7 +30,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The application's own state machine holds the manifest: one log entry changes the files and the application's state. */
+/**
+ * The application's own state machine holds the manifest: one log entry changes the files and the application's state.
+ */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
 class FilesInsideIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

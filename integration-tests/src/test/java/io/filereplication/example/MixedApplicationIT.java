@@ -19,7 +19,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Upgrades the library of a running application, and goes back. The Maven profile {@code mixed} builds the released jar. */
+/**
+ * Upgrades the library of a running application, and goes back. The Maven profile {@code mixed} builds the released
+ * jar.
+ */
 @EnabledIfSystemProperty(named = "released.jar", matches = ".+")
 class MixedApplicationIT {
     private static final List<String> SERVERS = List.of("n1", "n2", "n3");
@@ -54,7 +57,10 @@ class MixedApplicationIT {
 
     private record Build(Class<?> main, Path jar) {}
 
-    /** Two servers run the class files that were compiled against the release with the new jar, and the third changes to the new builder. */
+    /**
+     * Two servers run the class files that were compiled against the release with the new jar, and the third changes to
+     * the new builder.
+     */
     @Test
     void anApplicationIsUpgradedAndGoesBackUnderLoad() throws Exception {
         Path released = Path.of(System.getProperty("released.jar")).toAbsolutePath();

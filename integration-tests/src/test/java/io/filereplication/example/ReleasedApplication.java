@@ -50,8 +50,8 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * A server of an application with two groups of its own and a file group beside each, which writes until it is stopped. {@link
- * MixedApplicationIT} compiles this source against a released jar, so it may use only the API of 0.4.0.
+ * A server of an application with two groups of its own and a file group beside each, which writes until it is stopped.
+ * {@link MixedApplicationIT} compiles this source against a released jar, so it may use only the API of 0.4.0.
  *
  * <p>Each success appends a line to the file {@value #REPORT} in the server's directory. The first word is its kind:
  *
@@ -83,7 +83,10 @@ final class ReleasedApplication {
     final Map<RaftGroupId, StateMachine> counters =
             Map.of(GROUP, new CounterStateMachine(), FURTHER, new CounterStateMachine());
 
-    /** The arguments are the server's directory, whose name is its id, and {@code ID=HOST:RAFT_PORT:DATA_PORT} of each member. */
+    /**
+     * The arguments are the server's directory, whose name is its id, and {@code ID=HOST:RAFT_PORT:DATA_PORT} of each
+     * member.
+     */
     ReleasedApplication(String[] arguments) throws IOException {
         Thread.setDefaultUncaughtExceptionHandler((thread, error) -> halt(error));
         directory = Path.of(arguments[0]);
@@ -226,7 +229,10 @@ final class ReleasedApplication {
         });
     }
 
-    /** The pause leaves processor time to a server that starts. A call may fail while a server stops, but an error ends the process. */
+    /**
+     * The pause leaves processor time to a server that starts. A call may fail while a server stops, but an error ends
+     * the process.
+     */
     private void repeat(int pauseSeconds, Callable<String> call) {
         ScheduledExecutorService thread = Executors.newSingleThreadScheduledExecutor();
         Runnable attempt = () -> {

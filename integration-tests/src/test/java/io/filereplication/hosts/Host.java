@@ -33,7 +33,9 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage.StartupOption;
 import org.jspecify.annotations.Nullable;
 
-/** A server of an imitated program, which has replaced Ratis's builder, and otherwise uses only a {@link RaftServer}. */
+/**
+ * A server of an imitated program, which has replaced Ratis's builder, and otherwise uses only a {@link RaftServer}.
+ */
 final class Host extends Member {
     private static final String LOOPBACK = "127.0.0.1";
 

@@ -99,8 +99,8 @@ class ManifestClusterIT extends ManifestClusterFixture {
     }
 
     /**
-     * Registers files until all {@code holders} have purged the entries that they have now. A node that has not applied later entries
-     * then needs a snapshot.
+     * Registers files until all {@code holders} have purged the entries that they have now. A node that has not applied
+     * later entries then needs a snapshot.
      *
      * @return number of registered files
      */
@@ -132,7 +132,9 @@ class ManifestClusterIT extends ManifestClusterFixture {
         await().atMost(TIMEOUT).untilAsserted(() -> assertThat(all(second)).isEqualTo(all(first)));
     }
 
-    /** Waits until {@code second} has installed the leader's snapshot, called its listeners, and has the same manifest. */
+    /**
+     * Waits until {@code second} has installed the leader's snapshot, called its listeners, and has the same manifest.
+     */
     private void awaitSameBySnapshot(Member first, Member second) {
         await().atMost(TIMEOUT).untilAsserted(() -> {
             assertThat(all(second)).isEqualTo(all(first));

@@ -3,7 +3,10 @@ package io.filereplication.model;
 import java.util.Arrays;
 import java.util.Random;
 
-/** The contents of files. Each has another size, so a damaged file is still recognized. Nodes reuse contents of more than 1 MiB. */
+/**
+ * The contents of files. Each has another size, so a damaged file is still recognized. Nodes reuse contents of more
+ * than 1 MiB.
+ */
 enum Content {
     EMPTY(0),
     A(10),

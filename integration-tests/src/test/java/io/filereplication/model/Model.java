@@ -15,9 +15,11 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state that the manual promises after a sequence of steps: the registered files, each node's copies and trash, and the backups.
+ * The state that the manual promises after a sequence of steps: the registered files, each node's copies and trash, and
+ * the backups.
  *
- * <p>The model shares no code with the product, and never learns from the nodes. Where the manual allows two results, an {@link ModelExcuse} says why.
+ * <p>The model shares no code with the product, and never learns from the nodes. Where the manual allows two results,
+ * an {@link ModelExcuse} says why.
  */
 final class Model {
     static final int MAJORITY = 2;
@@ -31,7 +33,9 @@ final class Model {
     private final Map<String, Node> origins = new HashMap<>();
     private int backupsWritten;
 
-    /** The attribute {@code tier} of {@code fr}, and the metadata {@code note} of S3, are empty if the file lacks them. */
+    /**
+     * The attribute {@code tier} of {@code fr}, and the metadata {@code note} of S3, are empty if the file lacks them.
+     */
     record File(Content content, String tier, String note) {
         @Override
         public String toString() {
@@ -45,7 +49,10 @@ final class Model {
         File file;
         /** The node may notice the damage at any time, and then repairs or drops the copy. */
         boolean mayBeDamaged;
-        /** A repeated put has left a second copy in {@code kept/}, which may be damaged. That one enters the trash in place of this copy. */
+        /**
+         * A repeated put has left a second copy in {@code kept/}, which may be damaged. That one enters the trash in
+         * place of this copy.
+         */
         boolean mayHaveDamagedTwin;
         /** The reasons for which the copy may or may not be in the trash, now or after it has lost its path. */
         final Set<ModelExcuse> excuses = EnumSet.noneOf(ModelExcuse.class);
@@ -53,7 +60,10 @@ final class Model {
         boolean mayHaveOtherAttributes;
         /** How often the path has lost this content before. The trash may have each, and lists the newest. */
         int duplicates;
-        /** The copy that was still published when this version was registered. That one enters the trash later, but is older. */
+        /**
+         * The copy that was still published when this version was registered. That one enters the trash later, but is
+         * older.
+         */
         @Nullable
         Copy predecessor;
 
@@ -99,7 +109,10 @@ final class Model {
         /** Done or rejected. A rejected step has no effect. */
         EITHER,
         REJECTED,
-        /** The step does not run, because it makes no sense now, would wait for a stopped node, or could lose the last intact copy. */
+        /**
+         * The step does not run, because it makes no sense now, would wait for a stopped node, or could lose the last
+         * intact copy.
+         */
         SKIPPED
     }
 
@@ -193,7 +206,10 @@ final class Model {
                     .toList();
         }
 
-        /** Makes the disk follow the manifest. The files at the {@code moved} paths have another path now, so they are not lost. */
+        /**
+         * Makes the disk follow the manifest. The files at the {@code moved} paths have another path now, so they are
+         * not lost.
+         */
         void catchUp(Set<String> moved) {
             Set<Content> damaged = new HashSet<>();
             for (Copy copy : List.copyOf(published.values())) {
@@ -232,7 +248,9 @@ final class Model {
             });
         }
 
-        /** While it catches up, a node may get a version that the log has replaced by then, and put it into its trash. */
+        /**
+         * While it catches up, a node may get a version that the log has replaced by then, and put it into its trash.
+         */
         void mayPass(String path) {
             Copy passing = trash.stream()
                     .filter(old -> old.is(path, file(path)))
@@ -323,7 +341,9 @@ final class Model {
             return this;
         }
 
-        /** A sync moves or copies a large file that was renamed, so the holders may trust their copies. Call this last. */
+        /**
+         * A sync moves or copies a large file that was renamed, so the holders may trust their copies. Call this last.
+         */
         Change asSync(String directory) {
             for (String path : paths(directory)) {
                 Content content = file(path).content();
@@ -346,7 +366,10 @@ final class Model {
             return this;
         }
 
-        /** Equal bytes keep the metadata of S3, unless the file brings its own. Returns true if the registered file changes. */
+        /**
+         * Equal bytes keep the metadata of S3, unless the file brings its own. Returns true if the registered file
+         * changes.
+         */
         private boolean add(String path, File file) {
             String note = file.note().isEmpty() && has(path, file.content())
                     ? file(path).note()
@@ -420,7 +443,10 @@ final class Model {
             }
         }
 
-        /** The contents of which the change leaves fewer files. The log does not say which of two equal files was moved, and which is gone. */
+        /**
+         * The contents of which the change leaves fewer files. The log does not say which of two equal files was moved,
+         * and which is gone.
+         */
         private Set<Content> reduced() {
             Set<Content> reduced = new HashSet<>();
             moves.forEach((from, to) -> {

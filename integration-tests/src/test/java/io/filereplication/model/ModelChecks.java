@@ -56,7 +56,9 @@ final class ModelChecks {
         void run() throws Exception;
     }
 
-    /** Waits until each running node has the manifest, the files and the trash of the model. Then checks the backups. */
+    /**
+     * Waits until each running node has the manifest, the files and the trash of the model. Then checks the backups.
+     */
     void await() throws Exception {
         for (Node node : model.running()) {
             // Otherwise a step without an effect in the model would pass before the node has applied its effect.
@@ -120,7 +122,10 @@ final class ModelChecks {
         requireEqual(ModelCheck.TRASH_HAS_NO_HIDDEN_FILE, node, files.versions(FilePath.HIDDEN_PREFIX), List.of());
     }
 
-    /** Also checks the order, because {@code restore} takes the newest version. The time of an optional version is unknown. */
+    /**
+     * Also checks the order, because {@code restore} takes the newest version. The time of an optional version is
+     * unknown.
+     */
     private void requireTrash(String listing, Node node, List<Copy> found, List<Copy> versions) {
         String where = node + " (" + listing + ")";
         List<Copy> expected = versions.stream()

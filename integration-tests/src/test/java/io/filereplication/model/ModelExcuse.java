@@ -2,7 +2,10 @@ package io.filereplication.model;
 
 import io.filereplication.CheckCounts;
 
-/** The reasons for which a {@link ModelCheck} accepts a second result. If that limits a guarantee, docs/concepts.md must state it. */
+/**
+ * The reasons for which a {@link ModelCheck} accepts a second result. If that limits a guarantee, docs/concepts.md must
+ * state it.
+ */
 enum ModelExcuse {
     // Steps.
 

@@ -25,7 +25,10 @@ import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the steps of seeds against the model, and shrinks a sequence that fails. docs/internals/campaigns.md has the command for the long form. */
+/**
+ * Runs the steps of seeds against the model, and shrinks a sequence that fails. docs/internals/campaigns.md has the
+ * command for the long form.
+ */
 @Tag("slow")
 class ModelIT {
     private static final String MINUTES = "model.minutes";
@@ -36,7 +39,9 @@ class ModelIT {
     private static final Duration SHRINKING_TIMEOUT = Duration.ofSeconds(3);
 
     private static final Duration MAX_SHRINKING = Duration.ofSeconds(Long.getLong("model.shrinking", 300));
-    /** Keeps backups of all files from being empty. S3's markers, which the model lacks, would otherwise decide that. */
+    /**
+     * Keeps backups of all files from being empty. S3's markers, which the model lacks, would otherwise decide that.
+     */
     private static final ModelStep FIRST = new ModelStep.Put(1, ModelStep.Door.API, "top", Content.A, "", 3);
 
     @TempDir

@@ -16,8 +16,8 @@ import java.util.TreeMap;
 import java.util.function.Supplier;
 
 /**
- * Draws the steps of a seed. Each seed uses few contents, and leaves out some kinds of steps, so that the others meet more often ("swarm
- * testing"). A model follows the steps, so that most of them have an effect.
+ * Draws the steps of a seed. Each seed uses few contents, and leaves out some kinds of steps, so that the others meet
+ * more often ("swarm testing"). A model follows the steps, so that most of them have an effect.
  */
 final class ModelPlan {
     static final int STEPS = 100;

@@ -17,8 +17,8 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /**
- * One action of a user or of fate, with its meaning in the model and its execution on the nodes. A step is valid in any state, so any part of a
- * sequence can run. A name that ends with a slash is a directory, which only commands accept.
+ * One action of a user or of fate, with its meaning in the model and its execution on the nodes. A step is valid in any
+ * state, so any part of a sequence can run. A name that ends with a slash is a directory, which only commands accept.
  */
 sealed interface ModelStep {
     enum Door {
@@ -131,7 +131,10 @@ sealed interface ModelStep {
         }
     }
 
-    /** The meaning of {@code cp} and {@code mv}. A file goes into a target that is a directory, and no target may be inside the source. */
+    /**
+     * The meaning of {@code cp} and {@code mv}. A file goes into a target that is a directory, and no target may be
+     * inside the source.
+     */
     private static Expectation copyOrMove(Model model, int node, String from, String to, boolean isMove) {
         Change change = model.change(node);
         String source = from.endsWith("/") ? from : from + "/";
@@ -275,7 +278,10 @@ sealed interface ModelStep {
         }
     }
 
-    /** The prefix is a text, not a directory. Each node has its own directory of backups. A {@code keep} of 0 prunes nothing. */
+    /**
+     * The prefix is a text, not a directory. Each node has its own directory of backups. A {@code keep} of 0 prunes
+     * nothing.
+     */
     record BackUp(int node, String prefix, int keep) implements ModelStep {
         @Override
         public Expectation expect(Model model) {
@@ -489,7 +495,10 @@ sealed interface ModelStep {
         }
     }
 
-    /** Ends the round and collects, as the nodes would within a minute. Afterwards the disks have only published files and the trash. */
+    /**
+     * Ends the round and collects, as the nodes would within a minute. Afterwards the disks have only published files
+     * and the trash.
+     */
     record Collect(int node) implements ModelStep {
         @Override
         public Expectation expect(Model model) {

@@ -31,9 +31,9 @@ import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * The main class of an embedded server: a replicated counter that has files. An {@link ApplicationProcess} sends {@link Request}s to the
- * standard input, and reads replies and observations from the standard output. The server closes at the end of its input, so it never
- * outlives the campaign.
+ * The main class of an embedded server: a replicated counter that has files. An {@link ApplicationProcess} sends
+ * {@link Request}s to the standard input, and reads replies and observations from the standard output. The server
+ * closes at the end of its input, so it never outlives the campaign.
  */
 public final class Application {
     static final RaftGroupId GROUP = RaftGroupId.valueOf(UUID.fromString("c0c0a000-0000-4000-8000-000000000001"));
@@ -53,7 +53,10 @@ public final class Application {
     /** {@code failure} is null after a success. */
     record Reply(long number, Object result, String failure) implements Serializable {}
 
-    /** @param peers the Raft address of each first member. No peer has a data stream address, as after {@code ratis sh peer add} */
+    /**
+     * @param peers the Raft address of each first member. No peer has a data stream address, as after {@code ratis sh
+     *     peer add}
+     */
     record Settings(
             String id,
             Map<String, String> peers,

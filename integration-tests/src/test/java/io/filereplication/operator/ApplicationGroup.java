@@ -27,7 +27,10 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.shell.cli.sh.RatisShell;
 import org.apache.ratis.util.TimeDuration;
 
-/** The Raft group of the {@link Application}, as its operator sees it. Only Ratis's shell changes its members, and knows nothing of files. */
+/**
+ * The Raft group of the {@link Application}, as its operator sees it. Only Ratis's shell changes its members, and knows
+ * nothing of files.
+ */
 final class ApplicationGroup {
     private static final String ID = Application.GROUP.getUuid().toString();
 
@@ -140,7 +143,10 @@ final class ApplicationGroup {
                         .isAlive()));
     }
 
-    /** Writes to the application's own log. Returns false if that fails, and throws if the log has lost an earlier entry. */
+    /**
+     * Writes to the application's own log. Returns false if that fails, and throws if the log has lost an earlier
+     * entry.
+     */
     boolean increment() throws InterruptedException {
         Optional<CompletableFuture<Long>> reply = leader().map(leader -> leader.process()
                 .send(application -> {
@@ -191,7 +197,10 @@ final class ApplicationGroup {
         });
     }
 
-    /** Runs Ratis's shell in this JVM, and returns a failure. The shell's default pauses between attempts grow to minutes. */
+    /**
+     * Runs Ratis's shell in this JVM, and returns a failure. The shell's default pauses between attempts grow to
+     * minutes.
+     */
     static Optional<String> shell(List<String> arguments) {
         ByteArrayOutputStream output = new ByteArrayOutputStream();
         RaftProperties properties = new RaftProperties();

@@ -18,7 +18,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
 
-/** One run of the {@link Application} in a JVM of its own. It is a violation if the process ends by itself. Thread-safe. */
+/**
+ * One run of the {@link Application} in a JVM of its own. It is a violation if the process ends by itself. Thread-safe.
+ */
 final class ApplicationProcess extends NodeProcess {
     private static final Duration TIMEOUT = Duration.ofMinutes(3);
 

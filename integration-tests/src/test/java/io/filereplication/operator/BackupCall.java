@@ -16,8 +16,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Descriptors.FieldDescript
 import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 
 /**
- * Sends the request of {@code fr backup} to a node in this JVM, through a control socket. Uses reflection, because the library's jar does not
- * contain the packages of the stand-alone node.
+ * Sends the request of {@code fr backup} to a node in this JVM, through a control socket. Uses reflection, because the
+ * library's jar does not contain the packages of the stand-alone node.
  */
 final class BackupCall {
     private static final String NAME = "2027-01-01T00-00-00Z";

@@ -7,8 +7,8 @@ import java.util.Set;
 import java.util.UUID;
 
 /**
- * Checks that a node which says that it waits for the existing group helps to bootstrap no other one. A bootstrap needs at least two nodes,
- * so a new history needs two that never said so. This holds whatever the damage is.
+ * Checks that a node which says that it waits for the existing group helps to bootstrap no other one. A bootstrap needs
+ * at least two nodes, so a new history needs two that never said so. This holds whatever the damage is.
  */
 final class BootstrapCheck {
     private final Set<UUID> known = new HashSet<>();

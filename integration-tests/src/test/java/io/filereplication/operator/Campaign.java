@@ -34,7 +34,10 @@ import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Runs one seed: bootstraps a group, and then repeats faults, repair and checks. After a failure, the machines' directories stay. */
+/**
+ * Runs one seed: bootstraps a group, and then repeats faults, repair and checks. After a failure, the machines'
+ * directories stay.
+ */
 final class Campaign {
     private static final Logger LOG = LoggerFactory.getLogger(Campaign.class);
 

@@ -37,7 +37,10 @@ import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
 
-/** Each check of the campaign accepts a right ledger and rejects a wrong one. The log puts {@code ONE}, replaces it by {@code TWO}, and deletes it. */
+/**
+ * Each check of the campaign accepts a right ledger and rejects a wrong one. The log puts {@code ONE}, replaces it by
+ * {@code TWO}, and deletes it.
+ */
 class ChecksTest {
     private static final UUID HISTORY = new UUID(1, 1);
     private static final FilePath PATH = FilePath.of("keep/a");

@@ -7,7 +7,10 @@ import java.util.List;
 import java.util.Random;
 import java.util.UUID;
 
-/** The part of the campaign that depends on its shape: the machines, and the way in which they are operated. Only the campaign's thread uses it. */
+/**
+ * The part of the campaign that depends on its shape: the machines, and the way in which they are operated. Only the
+ * campaign's thread uses it.
+ */
 interface Cluster extends AutoCloseable {
     /** Starts the first members, and waits until they work. */
     void bootstrap(Random random, Duration bound) throws IOException, InterruptedException;
@@ -38,7 +41,10 @@ interface Cluster extends AutoCloseable {
         /** Returns what happened, for people. */
         String execute(Step step) throws IOException, InterruptedException;
 
-        /** Ends the faults, and does what the status says until exactly the members run, accept puts and have their files. */
+        /**
+         * Ends the faults, and does what the status says until exactly the members run, accept puts and have their
+         * files.
+         */
         void repair(Duration bound) throws IOException, InterruptedException;
     }
 }

@@ -45,9 +45,11 @@ record DiskImage(NavigableMap<String, Item> items) {
     }
 
     /**
-     * Reads the directory of a running node until two reads are equal, so that the image is a state that a crash could leave.
+     * Reads the directory of a running node until two reads are equal, so that the image is a state that a crash could
+     * leave.
      *
-     * @param links gets the same tree as hard links, which preserve the inodes. The journal recognizes a file by its inode
+     * @param links gets the same tree as hard links, which preserve the inodes. The journal recognizes a file by its
+     *     inode
      */
     static Optional<DiskImage> readStable(Path root, Path links) throws IOException {
         for (int i = 0; i < MAX_READS; i++) {

@@ -16,7 +16,10 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Collectors;
 
-/** Executes the steps of one round on the servers of an application. Changes of its members run in the background, so that kills meet them. */
+/**
+ * Executes the steps of one round on the servers of an application. Changes of its members run in the background, so
+ * that kills meet them.
+ */
 final class EmbeddedOperator implements Cluster.Round {
     private final Servers cluster;
     private final ApplicationGroup application;
@@ -144,7 +147,10 @@ final class EmbeddedOperator implements Cluster.Round {
         });
     }
 
-    /** The new servers have the application's quorum, but not the files. They must say so, and wait, also after a restart. */
+    /**
+     * The new servers have the application's quorum, but not the files. They must say so, and wait, also after a
+     * restart.
+     */
     private String stopTooEarly() throws InterruptedException {
         application.settle();
         List<Server> old = cluster.removed();

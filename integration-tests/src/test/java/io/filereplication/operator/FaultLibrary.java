@@ -7,7 +7,10 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Controls {@code faults.c}, which the campaign's profile preloads into this JVM and its children. Closing an instance repairs its disks. */
+/**
+ * Controls {@code faults.c}, which the campaign's profile preloads into this JVM and its children. Closing an instance
+ * repairs its disks.
+ */
 final class FaultLibrary implements AutoCloseable {
     private final List<Path> markers = new ArrayList<>();
 
@@ -38,7 +41,10 @@ final class FaultLibrary implements AutoCloseable {
         markers.add(Files.createSymbolicLink(Path.of(directory + ".fault"), Path.of(fault)));
     }
 
-    /** Drops all further packets to the sockets of this process that use {@code port} and have been idle for so long. Returns their number. */
+    /**
+     * Drops all further packets to the sockets of this process that use {@code port} and have been idle for so long.
+     * Returns their number.
+     */
     static native int forget(int port, int idleMillis);
 
     /** Undoes {@link #forget}, and returns the number of sockets that were still open. */

@@ -48,7 +48,10 @@ final class InProcessNode extends NodeProcess {
         return node.group().manifest().history();
     }
 
-    /** A leader may still count its own flush for an entry that it has sent. An image of the disk must not be older than that flush. */
+    /**
+     * A leader may still count its own flush for an entry that it has sent. An image of the disk must not be older than
+     * that flush.
+     */
     void awaitFlush() throws InterruptedException {
         try {
             RaftLog log = node.server().getDivision(node.group().id()).getRaftLog();

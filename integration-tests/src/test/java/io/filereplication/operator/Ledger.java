@@ -40,7 +40,10 @@ final class Ledger {
     /** The manifest of a node after a log entry. */
     record Sample(String node, UUID history, long index, Map<FilePath, FileEntry> files) implements Observation {}
 
-    /** The files in a view or a backup, with the digests of their bytes. It must have the files of the manifest that are {@code wanted}. */
+    /**
+     * The files in a view or a backup, with the digests of their bytes. It must have the files of the manifest that are
+     * {@code wanted}.
+     */
     record View(String name, UUID history, long index, Map<FilePath, Sha256> files, Predicate<FileEntry> wanted) {}
 
     /** A request of a client. */
@@ -86,6 +89,9 @@ final class Ledger {
         UNKNOWN
     }
 
-    /** A request with its outcome. The times come from {@link #now}. {@code history} is that of the node at the end, or null. */
+    /**
+     * A request with its outcome. The times come from {@link #now}. {@code history} is that of the node at the end, or
+     * null.
+     */
     record Call(String node, UUID history, Request request, Outcome outcome, long begin, long end) {}
 }

@@ -23,11 +23,12 @@ import java.util.TreeMap;
 import java.util.function.Predicate;
 
 /**
- * Checks that each call took effect at one moment between its begin and its end. No search is needed, because the log orders the changes.
+ * Checks that each call took effect at one moment between its begin and its end. No search is needed, because the log
+ * orders the changes.
  *
- * <p>The <i>floor</i> of a call is the latest log position of the calls that ended before it began. A change must come after its floor. A
- * read or a conflict gets the earliest position from its floor on that explains its result, because a later position would only raise
- * the floor of other calls.
+ * <p>The <i>floor</i> of a call is the latest log position of the calls that ended before it began. A change must come
+ * after its floor. A read or a conflict gets the earliest position from its floor on that explains its result, because
+ * a later position would only raise the floor of other calls.
  */
 final class LinearizabilityCheck {
     private final Timeline timeline;

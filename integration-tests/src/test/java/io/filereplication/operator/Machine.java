@@ -19,7 +19,10 @@ import java.util.function.Predicate;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftPeer;
 
-/** A member whose id changes: a disk with the settings of a node, and the node's process while it runs. One thread uses it at a time. */
+/**
+ * A member whose id changes: a disk with the settings of a node, and the node's process while it runs. One thread uses
+ * it at a time.
+ */
 final class Machine extends Member {
     final int number;
     private final Path disk;
@@ -184,7 +187,10 @@ final class Machine extends Member {
         images.clear();
     }
 
-    /** Then the journal may lack published files. The node takes these for the files of another program, and never deletes them. */
+    /**
+     * Then the journal may lack published files. The node takes these for the files of another program, and never
+     * deletes them.
+     */
     boolean hasDamagedStorage() {
         return hasDamagedStorage;
     }

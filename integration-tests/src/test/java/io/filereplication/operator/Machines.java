@@ -36,8 +36,8 @@ import org.apache.ratis.util.TimeDuration;
 /**
  * The shape with stand-alone nodes in this JVM: a {@link TestCluster} of six machines, and the network between them.
  *
- * <p>Each node is started with its own links as the addresses of the others. It reaches a member that is newer than its list over the link
- * that the group's configuration names, so a fault of one link can hit more than two nodes.
+ * <p>Each node is started with its own links as the addresses of the others. It reaches a member that is newer than its
+ * list over the link that the group's configuration names, so a fault of one link can hit more than two nodes.
  */
 final class Machines implements Cluster {
     static final int MIN_VOTERS = 3;
@@ -260,8 +260,8 @@ final class Machines implements Cluster {
     }
 
     /**
-     * Like {@code kill -9}: cuts every link that the nodes may use, and then leaves their disks as they are at that moment. A sole voter
-     * commits without any link, so it must be stopped instead.
+     * Like {@code kill -9}: cuts every link that the nodes may use, and then leaves their disks as they are at that
+     * moment. A sole voter commits without any link, so it must be stopped instead.
      */
     void kill(List<Machine> killed) throws IOException, InterruptedException {
         List<Machine> running = killed.stream().filter(Machine::isRunning).toList();

@@ -16,7 +16,10 @@ import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** Compares manifests, views and backups with the {@link Timeline}. A node that replays an earlier round shows nothing to compare. */
+/**
+ * Compares manifests, views and backups with the {@link Timeline}. A node that replays an earlier round shows nothing
+ * to compare.
+ */
 final class ManifestCheck {
     private static final int MAX_DIFFERENCES = 5;
 
@@ -47,7 +50,10 @@ final class ManifestCheck {
         }
     }
 
-    /** Returns the acknowledged puts of permanent files that the last manifest lacks. This needs no timeline, so the logs may have diverged. */
+    /**
+     * Returns the acknowledged puts of permanent files that the last manifest lacks. This needs no timeline, so the
+     * logs may have diverged.
+     */
     static List<Call> lost(Collection<Call> calls, Map<FilePath, FileEntry> last) {
         return calls.stream()
                 .filter(call -> call.outcome() == Outcome.DONE

@@ -14,8 +14,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Predicate;
 
 /**
- * One run of a node, with its clients. The clients and the ledger are always in the campaign's JVM. The node may be in another one, so all
- * calls to it are {@link Task}s. Thread-safe.
+ * One run of a node, with its clients. The clients and the ledger are always in the campaign's JVM. The node may be in
+ * another one, so all calls to it are {@link Task}s. Thread-safe.
  */
 abstract class NodeProcess {
     final Workload.Shared shared;
@@ -55,7 +55,10 @@ abstract class NodeProcess {
         return Repair.succeeds(call(group -> group.files().awaitCurrent()));
     }
 
-    /** Call this once, when the node has started. {@code scratch} is for views, which must have the {@code wanted} files. */
+    /**
+     * Call this once, when the node has started. {@code scratch} is for views, which must have the {@code wanted}
+     * files.
+     */
     final void startClients(int s3Port, Path scratch, Predicate<FileEntry> wanted, long seed) throws IOException {
         workload = new Workload(id, this, new Views(this, scratch, wanted), shared, seed);
         s3 = workload.start(s3Port);

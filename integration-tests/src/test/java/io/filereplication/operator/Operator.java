@@ -28,7 +28,10 @@ import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 
-/** Executes the steps of one round on stand-alone nodes, and tells the {@link Promise} what they cost. A step that fails or does not apply is no violation. */
+/**
+ * Executes the steps of one round on stand-alone nodes, and tells the {@link Promise} what they cost. A step that fails
+ * or does not apply is no violation.
+ */
 final class Operator implements Cluster.Round {
     private static final Duration BOOTSTRAP_TIMEOUT = Duration.ofSeconds(35);
 
@@ -246,7 +249,10 @@ final class Operator implements Cluster.Round {
         return change(true, change -> (isForced ? change.force() : change).remove(id, timeout()));
     }
 
-    /** Ratis checks neither the files nor the quorum. So this needs undamaged members that all run, and counts as forced. */
+    /**
+     * Ratis checks neither the files nor the quorum. So this needs undamaged members that all run, and counts as
+     * forced.
+     */
     private String reconfigure(Machine leader) throws IOException {
         RaftServer server = leader.node().server();
         RaftGroupId group = leader.node().group().id();

@@ -36,7 +36,10 @@ class OperatorCampaignIT {
         run(seed, new Settings(Shape.NODES, ROUNDS, Duration.ofSeconds(1), Duration.ofMinutes(5), 0, List.of(), 100));
     }
 
-    /** Begins new seeds until the time or their number is used up, or one has failed. A seed waits much, so several run at once. */
+    /**
+     * Begins new seeds until the time or their number is used up, or one has failed. A seed waits much, so several run
+     * at once.
+     */
     @Test
     @EnabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theGroupSurvivesManySeeds() throws Exception {

@@ -20,8 +20,9 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /**
- * Sends objects between the campaign and a process that it has started: serializable ones, optionals, paths, positions and entries. An object
- * must not change once it is sent, because a repetition is only a reference. That keeps the many samples of a manifest small. Thread-safe.
+ * Sends objects between the campaign and a process that it has started: serializable ones, optionals, paths, positions
+ * and entries. An object must not change once it is sent, because a repetition is only a reference. That keeps the many
+ * samples of a manifest small. Thread-safe.
  */
 final class Pipe {
     private final ObjectOutputStream out;
@@ -86,7 +87,9 @@ final class Pipe {
         out.flush();
     }
 
-    /** Passes each message to {@code receiver} until the stream ends or fails, and returns the exception that says so. */
+    /**
+     * Passes each message to {@code receiver} until the stream ends or fails, and returns the exception that says so.
+     */
     static Exception receive(InputStream stream, Consumer<Object> receiver) {
         try (ObjectInputStream in = new ObjectInputStream(stream)) {
             while (true) {

@@ -7,8 +7,9 @@ import java.util.List;
 import java.util.Random;
 
 /**
- * Draws the steps of a round. Single steps alone would need days to reach a state such as "the only other copy of an entry is on a damaged
- * disk". So the plan also draws short sequences that lead to a kind of state, and leaves their details to chance.
+ * Draws the steps of a round. Single steps alone would need days to reach a state such as "the only other copy of an
+ * entry is on a damaged disk". So the plan also draws short sequences that lead to a kind of state, and leaves their
+ * details to chance.
  */
 final class Plan {
     private final Random random;
@@ -217,7 +218,9 @@ final class Plan {
         }
     }
 
-    /** The others bootstrap again, or their logs diverge. The intact member returns during their bootstrap, or after it. */
+    /**
+     * The others bootstrap again, or their logs diverge. The intact member returns during their bootstrap, or after it.
+     */
     private void loseAllButOneDisk() {
         add(Action.TAKE_IMAGE, Who.ALL);
         add(Action.WRITE_MUCH);

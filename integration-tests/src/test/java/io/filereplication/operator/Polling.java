@@ -31,7 +31,10 @@ final class Polling {
         Optional<T> find() throws InterruptedException;
     }
 
-    /** Returns the first result, or throws a {@link Violation} after {@code timeout}. Polls slowly, because the probe calls other processes. */
+    /**
+     * Returns the first result, or throws a {@link Violation} after {@code timeout}. Polls slowly, because the probe
+     * calls other processes.
+     */
     static <T> T await(Duration timeout, String subject, Probe<T> probe) throws InterruptedException {
         Deadline deadline = deadline(timeout);
         Optional<T> found = probe.find();

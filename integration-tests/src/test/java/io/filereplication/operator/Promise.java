@@ -5,8 +5,8 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * The damage of one round, and the guarantees that still apply after it. Only damage and force end a guarantee. A change of members never does,
- * because the group must reject an unsafe change.
+ * The damage of one round, and the guarantees that still apply after it. Only damage and force end a guarantee. A
+ * change of members never does, because the group must reject an unsafe change.
  */
 final class Promise {
     private final Set<Integer> damaged = new HashSet<>();

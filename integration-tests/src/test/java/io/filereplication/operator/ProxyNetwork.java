@@ -11,7 +11,10 @@ import java.util.Map;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
-/** A {@link FaultyProxy} for each directed link between two machines. A cut lasts until {@link #mend}, and cuts may overlap. Thread-safe. */
+/**
+ * A {@link FaultyProxy} for each directed link between two machines. A cut lasts until {@link #mend}, and cuts may
+ * overlap. Thread-safe.
+ */
 final class ProxyNetwork implements AutoCloseable {
     private final Map<Link, FaultyProxy> proxies = new HashMap<>();
     private final List<Cut> cuts = new ArrayList<>();

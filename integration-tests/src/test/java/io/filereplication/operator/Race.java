@@ -14,8 +14,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 
 /**
- * 32 S3 clients on all running nodes put one key at once, with the same condition. Their calls are in the ledger like all others, so a race
- * that a fault disturbs needs no check of its own.
+ * 32 S3 clients on all running nodes put one key at once, with the same condition. Their calls are in the ledger like
+ * all others, so a race that a fault disturbs needs no check of its own.
  */
 final class Race {
     private static final int WRITERS = 32;
@@ -52,8 +52,8 @@ final class Race {
     }
 
     /**
-     * Checks a race whose condition held at its start, and returns the winner's put. There is exactly one winner, unless a writer that heard
-     * nothing has won.
+     * Checks a race whose condition held at its start, and returns the winner's put. There is exactly one winner,
+     * unless a writer that heard nothing has won.
      */
     static Optional<ObjectWrite> winner(List<Call> calls) {
         List<Call> winners =

@@ -12,7 +12,10 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
 
-/** {@code member recover}, which ends the guarantees of the former history, but must keep what the survivor itself has applied. */
+/**
+ * {@code member recover}, which ends the guarantees of the former history, but must keep what the survivor itself has
+ * applied.
+ */
 final class Recovery {
     private static final Duration START_TIMEOUT = Duration.ofMinutes(2);
 
@@ -24,7 +27,10 @@ final class Recovery {
         this.promise = promise;
     }
 
-    /** The runbook for a lost quorum: compares the survivors, recovers the best one, and empties the other Raft directories. */
+    /**
+     * The runbook for a lost quorum: compares the survivors, recovers the best one, and empties the other Raft
+     * directories.
+     */
     String recoverBest() throws IOException, InterruptedException {
         Map<Machine, RecoveryReport> reports = new HashMap<>();
         cluster.stop(cluster.installed());

@@ -32,8 +32,9 @@ import java.util.function.Predicate;
 import org.apache.ratis.protocol.RaftPeerId;
 
 /**
- * The operator after the faults have ended. Decides only by the status, refusals and exceptions, until the group has its size again, and
- * each member accepts a put and has its files. The {@link Promise} tells which of these actions must never be necessary.
+ * The operator after the faults have ended. Decides only by the status, refusals and exceptions, until the group has
+ * its size again, and each member accepts a put and has its files. The {@link Promise} tells which of these actions
+ * must never be necessary.
  */
 final class Repair {
     private static final Duration PAUSE = Duration.ofMillis(100);
@@ -283,7 +284,10 @@ final class Repair {
         return not(spare + " does not join");
     }
 
-    /** A put of a hot file needs a majority that wants it. So does a new member, and the next round relies on so many copies. */
+    /**
+     * A put of a hot file needs a majority that wants it. So does a new member, and the next round relies on so many
+     * copies.
+     */
     private boolean hasEnoughUnfilteredMembers() throws IOException, InterruptedException {
         List<Machine> members = cluster.running();
         if (2 * members.stream().filter(Machine::isFiltered).count() < members.size()) {

@@ -24,7 +24,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 
-/** The procedures of docs/runbook.md for embedded servers, as they are written there. The comments name their sections. */
+/**
+ * The procedures of docs/runbook.md for embedded servers, as they are written there. The comments name their sections.
+ */
 final class RunbookProcedures {
     private final Servers cluster;
     private final ApplicationGroup application;

@@ -22,8 +22,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 
 /**
- * The S3 client of one running node. It knows only what replies have told it, and never repeats a request. Reads have a thread of their own,
- * so that they go on while a write waits for a quorum.
+ * The S3 client of one running node. It knows only what replies have told it, and never repeats a request. Reads have a
+ * thread of their own, so that they go on while a write waits for a quorum.
  *
  * <pre>
  *   objects/register/0 … 2    all clients put, delete, get and list these, mostly with a condition
@@ -189,7 +189,10 @@ final class S3Client {
                 .orElseThrow(() -> new Violation("No client has put an object with the ETag " + etag));
     }
 
-    /** Returns nothing if the client learns nothing. The node of a killed process lives on for a moment, but nobody would hear it. */
+    /**
+     * Returns nothing if the client learns nothing. The node of a killed process lives on for a moment, but nobody
+     * would hear it.
+     */
     private Optional<Reply> send(
             String method, String target, Map<String, String> headers, byte[] body, Duration timeout) {
         try (S3Connection connection = new S3Connection(port, timeout)) {

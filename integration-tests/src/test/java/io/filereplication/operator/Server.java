@@ -21,7 +21,10 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.Struct;
 import org.apache.ratis.thirdparty.com.google.protobuf.Value;
 
-/** A machine of the {@link Application}: a disk, the process while it runs, and {@code fr} on that machine. One thread uses it at a time. */
+/**
+ * A machine of the {@link Application}: a disk, the process while it runs, and {@code fr} on that machine. One thread
+ * uses it at a time.
+ */
 final class Server extends Member {
     private final Duration electionTimeout;
     private Map<String, String> firstPeers = Map.of();

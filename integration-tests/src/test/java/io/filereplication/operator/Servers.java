@@ -16,8 +16,9 @@ import java.util.UUID;
 import java.util.function.Consumer;
 
 /**
- * The embedded shape: processes of the {@link Application}, whose files follow its members. The operator has only Ratis's shell, {@code fr},
- * and the disks. The servers connect to each other directly, so this shape has no partitions.
+ * The embedded shape: processes of the {@link Application}, whose files follow its members. The operator has only
+ * Ratis's shell, {@code fr}, and the disks. The servers connect to each other directly, so this shape has no
+ * partitions.
  */
 final class Servers implements Cluster {
     /** The number of members that each repair restores. */
@@ -142,7 +143,10 @@ final class Servers implements Cluster {
         Files.move(Files.writeString(file, secrets), file.resolveSibling("secret"), StandardCopyOption.ATOMIC_MOVE);
     }
 
-    /** Starts those of the servers that are stopped. The clients pause meanwhile, because they would leave a new JVM little processor time. */
+    /**
+     * Starts those of the servers that are stopped. The clients pause meanwhile, because they would leave a new JVM
+     * little processor time.
+     */
     void start(List<Server> servers) {
         Workload.Pace before = clients.pace;
         clients.pace = Workload.Pace.PAUSED;

@@ -39,8 +39,8 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
- * One fault of a healthy group under which every member still replies. A member that is stuck must say so within its bound while the others
- * write, and a group that is only slow must keep its leader and its readiness.
+ * One fault of a healthy group under which every member still replies. A member that is stuck must say so within its
+ * bound while the others write, and a group that is only slow must keep its leader and its readiness.
  */
 final class Stalls {
     private static final Duration WRITES_AFTER_DISK_FAULT = Duration.ofSeconds(20);
@@ -96,7 +96,9 @@ final class Stalls {
         this.diary = diary;
     }
 
-    /** Ends the fault before it returns. The seeds of a JVM take turns, because {@link Kind#STARVED} can hit them all. */
+    /**
+     * Ends the fault before it returns. The seeds of a JVM take turns, because {@link Kind#STARVED} can hit them all.
+     */
     void run(Kind kind) throws IOException, InterruptedException {
         synchronized (Stalls.class) {
             NodeProcess leader = Polling.await(
@@ -308,7 +310,10 @@ final class Stalls {
 
     // The parts of all checks.
 
-    /** A put through each of the nodes must succeed within {@code bound} of the fault's beginning. One that fails is repeated. */
+    /**
+     * A put through each of the nodes must succeed within {@code bound} of the fault's beginning. One that fails is
+     * repeated.
+     */
     private void requirePuts(List<NodeProcess> nodes, Duration bound) throws InterruptedException {
         Map<NodeProcess, CompletableFuture<Outcome>> open = new HashMap<>();
         nodes.forEach(node -> open.put(node, put(node)));

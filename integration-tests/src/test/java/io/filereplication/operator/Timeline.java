@@ -11,7 +11,9 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 
-/** The manifest after each change of a round: the sample at its beginning, and the commits that the nodes applied since. */
+/**
+ * The manifest after each change of a round: the sample at its beginning, and the commits that the nodes applied since.
+ */
 final class Timeline {
     private final NavigableMap<Lsn, Commit> commits = new TreeMap<>();
     private final NavigableMap<Lsn, Map<FilePath, FileEntry>> states = new TreeMap<>();

@@ -60,7 +60,10 @@ final class Views {
         ledger.views.add(new View(kind + " of " + node, node.history(), index, digests(directory), wanted));
     }
 
-    /** Hashes the files below {@code root}, without the product's own directory, in which a node may delete files meanwhile. */
+    /**
+     * Hashes the files below {@code root}, without the product's own directory, in which a node may delete files
+     * meanwhile.
+     */
     static Map<FilePath, Sha256> digests(Path root) throws IOException {
         Map<FilePath, Sha256> digests = new HashMap<>();
         try (Stream<Path> children = Files.list(root)) {

@@ -33,7 +33,8 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
 /**
- * The client of one running node. It makes random calls on a thread of its own, and writes their outcomes into the ledger.
+ * The client of one running node. It makes random calls on a thread of its own, and writes their outcomes into the
+ * ledger.
  *
  * <pre>
  *   register/0 … 2     all clients put, delete and read these, mostly with a condition
@@ -81,7 +82,10 @@ final class Workload {
             return Duration.ofMillis(1 + random.nextInt(pace.maxPauseMillis * slowdown));
         }
 
-        /** Keeps the clients busy until they have so many acknowledgements, or {@code givesUp}. Returns the result, for people. */
+        /**
+         * Keeps the clients busy until they have so many acknowledgements, or {@code givesUp}. Returns the result, for
+         * people.
+         */
         String write(int changes, Duration timeout, BooleanSupplier givesUp) throws InterruptedException {
             int before = acknowledged.get();
             pace = Pace.BUSY;

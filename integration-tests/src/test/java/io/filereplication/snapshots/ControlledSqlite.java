@@ -14,8 +14,8 @@ import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.statemachine.TransactionContext;
 
 /**
- * The example on SQLite with the controls of {@link NumbersStateMachine}. The step {@code pause} is before the database is replaced,
- * {@code reinitialize} after it and before Ratis knows, and {@code checkpoint} before a copy is written.
+ * The example on SQLite with the controls of {@link NumbersStateMachine}. The step {@code pause} is before the database
+ * is replaced, {@code reinitialize} after it and before Ratis knows, and {@code checkpoint} before a copy is written.
  */
 final class ControlledSqlite extends SqliteStateMachine {
     private final NumbersStateMachine.Controls controls;

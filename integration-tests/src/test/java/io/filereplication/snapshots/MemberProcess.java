@@ -12,9 +12,9 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 
 /**
- * A main class for a member in a process of its own, which ends without any clean-up when its state machine reaches a step of an installation:
- * {@code MemberProcess DIRECTORY STEP NUMBER BANDWIDTH GROUP SELF PEER...}. Instead of a step, there can be a number of milliseconds of the download. A
- * peer is {@code id,raft-address,stream-address}.
+ * A main class for a member in a process of its own, which ends without any clean-up when its state machine reaches a
+ * step of an installation: {@code MemberProcess DIRECTORY STEP NUMBER BANDWIDTH GROUP SELF PEER...}. Instead of a step,
+ * there can be a number of milliseconds of the download. A peer is {@code id,raft-address,stream-address}.
  */
 public final class MemberProcess {
     /** Exit code of a process that has reached its step. */
@@ -35,7 +35,10 @@ public final class MemberProcess {
                 "-XX:-BytecodeVerificationRemote");
     }
 
-    /** Returns true if the server runs or the process has ended. Earlier writes would only slow down the start of its JVM. */
+    /**
+     * Returns true if the server runs or the process has ended. Earlier writes would only slow down the start of its
+     * JVM.
+     */
     static boolean hasStarted(Process process) throws IOException {
         return !process.isAlive() || process.getInputStream().available() > 0;
     }

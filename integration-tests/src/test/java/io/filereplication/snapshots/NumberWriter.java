@@ -12,7 +12,10 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.util.TimeDuration;
 
-/** Writes the numbers 1, 2, 3, … to a group. Sends each number until the group has acknowledged it, and only then the next one. */
+/**
+ * Writes the numbers 1, 2, 3, … to a group. Sends each number until the group has acknowledged it, and only then the
+ * next one.
+ */
 final class NumberWriter implements Closeable {
     private final RaftClient client;
     private volatile long acknowledged;

@@ -27,10 +27,12 @@ import org.apache.ratis.util.FileUtils;
 import org.apache.ratis.util.LifeCycle;
 
 /**
- * An ordinary state machine that finds lost and invented writes. Each log entry {@code n17=17} has the next number. The state has a hash of all
- * applied entries, so members with the same hash have applied the same entries in the same order.
+ * An ordinary state machine that finds lost and invented writes. Each log entry {@code n17=17} has the next number. The
+ * state has a hash of all applied entries, so members with the same hash have applied the same entries in the same
+ * order.
  *
- * <p>A snapshot is a directory with several files. The state machine has only the newest one, which is the hardest case for a transfer.
+ * <p>A snapshot is a directory with several files. The state machine has only the newest one, which is the hardest case
+ * for a transfer.
  */
 final class NumbersStateMachine extends BaseStateMachine {
     /** Settings that tests change, also while the state machine runs. */
@@ -44,7 +46,9 @@ final class NumbersStateMachine extends BaseStateMachine {
         /** Size of the part that differs in each snapshot. */
         volatile int changingBytes = 4_096;
 
-        /** Hears where the state machine is: {@code pause}, {@code reinitialize}, {@code reinitialized}, {@code apply}. */
+        /**
+         * Hears where the state machine is: {@code pause}, {@code reinitialize}, {@code reinitialized}, {@code apply}.
+         */
         volatile Steps steps = step -> {};
 
         void beforeApply() {
@@ -63,9 +67,11 @@ final class NumbersStateMachine extends BaseStateMachine {
         void reached(String step) throws IOException;
     }
 
-    /** @param last the highest number
-     *  @param gaps how often a number was missing
-     *  @param hash hash of all applied numbers */
+    /**
+     * @param last the highest number
+     * @param gaps how often a number was missing
+     * @param hash hash of all applied numbers
+     */
     record State(long last, long gaps, long hash) {
         static final State EMPTY = new State(0, 0, 0);
 

@@ -18,7 +18,10 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Cases that exist only with checkpoints that are written on demand. The other tests of this package have those that both ways share. */
+/**
+ * Cases that exist only with checkpoints that are written on demand. The other tests of this package have those that
+ * both ways share.
+ */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
 class OnDemandIT {
     @TempDir

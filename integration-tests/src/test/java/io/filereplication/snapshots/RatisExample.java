@@ -13,8 +13,8 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
- * The state machines of Ratis's published examples, unchanged. Their jar contains all of Ratis and a logger, so the build copies it instead
- * of putting it on the class path.
+ * The state machines of Ratis's published examples, unchanged. Their jar contains all of Ratis and a logger, so the
+ * build copies it instead of putting it on the class path.
  */
 enum RatisExample {
     COUNTER("counter.server.CounterStateMachine") {

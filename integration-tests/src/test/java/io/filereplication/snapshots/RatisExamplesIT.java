@@ -96,7 +96,9 @@ class RatisExamplesIT {
         }
     }
 
-    /** A member that receives so slowly that even a counter takes a second. Prints a line when it has chosen a snapshot. */
+    /**
+     * A member that receives so slowly that even a counter takes a second. Prints a line when it has chosen a snapshot.
+     */
     public static final class SlowMember {
         private static final long BYTES_PER_SECOND = 100;
 

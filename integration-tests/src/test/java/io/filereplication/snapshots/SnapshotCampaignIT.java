@@ -16,8 +16,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Members go away until they need a snapshot, are killed while they install it, and the leader changes meanwhile. After each round, all members have
- * every acknowledged write and no other one. docs/internals/campaigns.md has the command for many rounds.
+ * Members go away until they need a snapshot, are killed while they install it, and the leader changes meanwhile. After
+ * each round, all members have every acknowledged write and no other one. docs/internals/campaigns.md has the command
+ * for many rounds.
  */
 @Tag("slow")
 class SnapshotCampaignIT {
@@ -26,7 +27,10 @@ class SnapshotCampaignIT {
 
     private static final boolean IS_LONG = System.getProperty(ROUNDS_PROPERTY) != null;
     private static final int ROUNDS = Integer.getInteger(ROUNDS_PROPERTY, 4);
-    /** Each build runs the same four rounds, with three kills. SQLite has one round, with a kill after its database was replaced. */
+    /**
+     * Each build runs the same four rounds, with three kills. SQLite has one round, with a kill after its database was
+     * replaced.
+     */
     private static final long SEED =
             Long.getLong("snapshots.seed", ROUNDS == 4 ? 3_499_944_281_359L : System.nanoTime());
 

@@ -25,8 +25,8 @@ import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.condition.OS;
 
 /**
- * A {@link TestCluster} of {@link SnapshotMember}s, with a writer of numbers for each group. The members take a snapshot every 30 log entries and
- * purge their log at once, so a member that was away for a moment needs a snapshot.
+ * A {@link TestCluster} of {@link SnapshotMember}s, with a writer of numbers for each group. The members take a
+ * snapshot every 30 log entries and purge their log at once, so a member that was away for a moment needs a snapshot.
  */
 final class SnapshotCluster extends TestCluster {
     static final int SNAPSHOT_EVERY = 30;
@@ -187,7 +187,10 @@ final class SnapshotCluster extends TestCluster {
         return follower;
     }
 
-    /** Waits until all running members have the same state in each group, which has every acknowledged number and no other one. */
+    /**
+     * Waits until all running members have the same state in each group, which has every acknowledged number and no
+     * other one.
+     */
     void assertNothingLost() {
         writers.forEach(this::assertNothingLost);
     }

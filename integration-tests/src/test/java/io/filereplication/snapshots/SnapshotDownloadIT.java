@@ -200,7 +200,10 @@ class SnapshotDownloadIT {
         }
     }
 
-    /** Starts the cluster, and returns a member in the middle of a download that stands still until its limit is removed. */
+    /**
+     * Starts the cluster, and returns a member in the middle of a download that stands still until its limit is
+     * removed.
+     */
     private static SnapshotMember downloadingMember(SnapshotCluster cluster) throws Exception {
         cluster.startWith(3, member -> member.controls.changingBytes = SLOW_BYTES);
         SnapshotMember away = cluster.followerThatNeedsASnapshot();

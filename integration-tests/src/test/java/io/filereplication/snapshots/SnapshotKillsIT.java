@@ -22,8 +22,9 @@ class SnapshotKillsIT {
     Path directory;
 
     /**
-     * The process ends without clean-up: before the state machine's directories are exchanged, between and after the two renames, and when the
-     * new files are loaded. Ratis 3.3.0 deletes its old log later, and cannot go on with the rest of that.
+     * The process ends without clean-up: before the state machine's directories are exchanged, between and after the
+     * two renames, and when the new files are loaded. Ratis 3.3.0 deletes its old log later, and cannot go on with the
+     * rest of that.
      */
     @ParameterizedTest
     @ValueSource(strings = {"download", "pause", "between", "reinitialize", "reinitialized", "apply"})

@@ -29,7 +29,10 @@ class SnapshotLogIT {
     @TempDir
     Path directory;
 
-    /** The group is idle, and its newest snapshot ends exactly where the leader's log begins. No newer one will ever come. */
+    /**
+     * The group is idle, and its newest snapshot ends exactly where the leader's log begins. No newer one will ever
+     * come.
+     */
     @Test
     void installsTheSnapshotThatEndsWhereTheLogBegins() throws Exception {
         try (SnapshotCluster cluster =
@@ -62,7 +65,10 @@ class SnapshotLogIT {
         }
     }
 
-    /** RATIS-2500: the leader never asks the follower whose own snapshot ends where the leader's log begins to install a newer one. */
+    /**
+     * RATIS-2500: the leader never asks the follower whose own snapshot ends where the leader's log begins to install a
+     * newer one.
+     */
     @Test
     void aRollingRestartLeavesNobodyBehind() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).withLargeLogFiles()) {
@@ -150,8 +156,8 @@ class SnapshotLogIT {
     }
 
     /**
-     * Ratis 3.3.0 itself fails here. An old leader has entries that were never committed. The snapshot that it installs ends inside them, so
-     * it keeps those before, and later sends them to a member that was away.
+     * Ratis 3.3.0 itself fails here. An old leader has entries that were never committed. The snapshot that it installs
+     * ends inside them, so it keeps those before, and later sends them to a member that was away.
      */
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)

@@ -149,7 +149,10 @@ final class SnapshotMember extends Member {
         return stateMachine(group).getLastAppliedTermIndex().getIndex();
     }
 
-    /** Runs this stopped member in a process of its own, which ends at this step of its next installation, or when it has passed this number. */
+    /**
+     * Runs this stopped member in a process of its own, which ends at this step of its next installation, or when it
+     * has passed this number.
+     */
     Process startProcess(RaftGroup group, String lastStep, long lastNumber) throws IOException, InterruptedException {
         List<String> command = MemberProcess.java();
         command.addAll(List.of(

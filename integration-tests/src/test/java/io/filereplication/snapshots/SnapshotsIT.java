@@ -23,7 +23,10 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Each kind of member gets a snapshot: followers, new voters and listeners, in several groups, over TLS, and during an upgrade. */
+/**
+ * Each kind of member gets a snapshot: followers, new voters and listeners, in several groups, over TLS, and during an
+ * upgrade.
+ */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
 class SnapshotsIT {
     @TempDir

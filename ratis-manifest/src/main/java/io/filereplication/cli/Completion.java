@@ -28,7 +28,10 @@ final class Completion {
         return AutoComplete.bash("fr", sorted(command));
     }
 
-    /** Copies a command with its options in the order of their names. Reflection finds them in an order that differs between runs. */
+    /**
+     * Copies a command with its options in the order of their names. Reflection finds them in an order that differs
+     * between runs.
+     */
     private static CommandLine sorted(CommandLine command) {
         CommandSpec original = command.getCommandSpec();
         CommandSpec copy = CommandSpec.create().name(original.name());

@@ -64,7 +64,10 @@ import picocli.CommandLine.ParseResult;
         versionProvider = Main.Version.class,
         mixinStandardHelpOptions = true)
 public final class Main {
-    /** The JDK logger that Ratis's gRPC uses. It has a field, because the JDK forgets the level of a logger that is garbage-collected. */
+    /**
+     * The JDK logger that Ratis's gRPC uses. It has a field, because the JDK forgets the level of a logger that is
+     * garbage-collected.
+     */
     private static @Nullable Logger grpcLog;
 
     private Main() {}
@@ -96,7 +99,10 @@ public final class Main {
         return new PrintStream(stream, true, StandardCharsets.UTF_8);
     }
 
-    /** Returns true on a terminal. Since JDK 22 there can be a console without a terminal, and a method that tells them apart. */
+    /**
+     * Returns true on a terminal. Since JDK 22 there can be a console without a terminal, and a method that tells them
+     * apart.
+     */
     @SuppressWarnings("SystemConsoleNull")
     private static boolean isOnTerminal() {
         Console console = System.console();
@@ -244,7 +250,9 @@ public final class Main {
         return all;
     }
 
-    /** Picocli has no type for this failure. Its other failures have a subtype, an argument, or a command that can run. */
+    /**
+     * Picocli has no type for this failure. Its other failures have a subtype, an argument, or a command that can run.
+     */
     private static boolean lacksSubcommand(CommandLine.ParameterException e) {
         return e.getClass() == CommandLine.ParameterException.class
                 && e.getArgSpec() == null

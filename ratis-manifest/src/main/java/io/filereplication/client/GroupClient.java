@@ -46,7 +46,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Sends requests to the current members of the group: log entries to the leader, queries to a given member.
  *
- * <p>Does not use Ratis's own search for the leader, which waits for a timeout at a leader that is gone, and then for the connection to close.
+ * <p>Does not use Ratis's own search for the leader, which waits for a timeout at a leader that is gone, and then for
+ * the connection to close.
  *
  * <p>Thread-safe.
  */

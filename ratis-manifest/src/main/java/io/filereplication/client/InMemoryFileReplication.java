@@ -73,8 +73,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server, opens no port, and writes
- * no file except those of views. Only a timeout uses threads.
+ * An in-memory fake of {@link FileReplication}, for the unit tests of applications. Starts no server, opens no port,
+ * and writes no file except those of views. Only a timeout uses threads.
  *
  * <pre>{@code
  * FileReplication files = new InMemoryFileReplication();
@@ -82,15 +82,20 @@ import org.jspecify.annotations.Nullable;
  * assertEquals(1, files.list("sales/", null, 100).size());
  * }</pre>
  *
- * <p>A real manifest applies each change, so conflicts, versions and rejections are the same as in a cluster. The rest is simpler:
+ * <p>A real manifest applies each change, so conflicts, versions and rejections are the same as in a cluster. The rest
+ * is simpler:
  *
  * <ul>
- *   <li>It behaves like one node that is never behind and never fails. No {@link io.filereplication.OutcomeUnknownException} or {@link
- *       io.filereplication.TooFewCopiesException} occurs, each registered file is local, and any requested number of copies exists
- *       immediately. To test your handling of these, override a method.
- *   <li>There is no storage root, so {@link #registerAsync} finds only files that are registered already. A view has copies of the files.
- *   <li>Asynchronous calls are complete when they return. When a commit returns, its {@linkplain #setEvents events} are delivered, and the
- *       {@linkplain #follow followed views} show it. A commit inside a callback, or while another thread runs one, returns before its events. All callbacks run on a committing thread, so one that blocks also blocks the commit.
+ *   <li>It behaves like one node that is never behind and never fails. No
+ *       {@link io.filereplication.OutcomeUnknownException} or {@link io.filereplication.TooFewCopiesException} occurs,
+ *       each registered file is local, and any requested number of copies exists immediately. To test your handling of
+ *       these, override a method.
+ *   <li>There is no storage root, so {@link #registerAsync} finds only files that are registered already. A view has
+ *       copies of the files.
+ *   <li>Asynchronous calls are complete when they return. When a commit returns, its {@linkplain #setEvents events} are
+ *       delivered, and the {@linkplain #follow followed views} show it. A commit inside a callback, or while another
+ *       thread runs one, returns before its events. All callbacks run on a committing thread, so one that blocks also
+ *       blocks the commit.
  *   <li>Deleted and replaced files can be opened and restored until {@link #emptyTrash}, with no limit of time or size.
  *   <li>No state machine receives the bytes of {@link FileChange#attach}.
  * </ul>
@@ -546,7 +551,10 @@ public class InMemoryFileReplication implements FileReplication {
         return Objects.requireNonNull(manifest.session(SELF)).outcome(0);
     }
 
-    /** Makes the bytes follow the manifest. {@code before} are the former entries of the change's paths, and {@code after} those of its puts. */
+    /**
+     * Makes the bytes follow the manifest. {@code before} are the former entries of the change's paths, and
+     * {@code after} those of its puts.
+     */
     private Switched switchContents(List<FileEntry> before, List<FileEntry> after, Map<FilePath, Content> puts) {
         Instant now = clock.instant().truncatedTo(ChronoUnit.MILLIS);
         List<FileEntry> published = new ArrayList<>();

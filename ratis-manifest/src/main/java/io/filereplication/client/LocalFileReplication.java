@@ -50,8 +50,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The {@link FileReplication} implementation of a real node: the files of one group as seen from this node. {@link Writes} has the calls
- * that change files.
+ * The {@link FileReplication} implementation of a real node: the files of one group as seen from this node.
+ * {@link Writes} has the calls that change files.
  *
  * <p>Thread-safe. {@link #close} also closes the node's writer and scheduler.
  */
@@ -68,7 +68,10 @@ public final class LocalFileReplication extends Writes {
 
     private volatile boolean closed;
 
-    /** {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the steps that small changes share; the caller closes it. */
+    /**
+     * {@code barrier} implements {@link #awaitCurrent}; see {@link ReadBarrier}. {@code batches} runs the steps that
+     * small changes share; the caller closes it.
+     */
     public LocalFileReplication(
             LocalNode node,
             LocalFiles store,
@@ -95,8 +98,8 @@ public final class LocalFileReplication extends Writes {
     }
 
     /**
-     * Ends the current round of the manifest. Puts whose bytes were promised in that round can no longer take effect. Every change of the
-     * voters begins with this call. Blocks.
+     * Ends the current round of the manifest. Puts whose bytes were promised in that round can no longer take effect.
+     * Every change of the voters begins with this call. Blocks.
      *
      * @return a log index that this node has applied and that includes the end of the round
      */
@@ -189,7 +192,10 @@ public final class LocalFileReplication extends Writes {
                 node.callbacks().own());
     }
 
-    /** Opens the file as a reader does, because the journal also lists a file that another program has touched, or whose digests are lost. */
+    /**
+     * Opens the file as a reader does, because the journal also lists a file that another program has touched, or whose
+     * digests are lost.
+     */
     private void completeIfReadable(FileEntry entry, CompletableFuture<FileEntry> done) {
         try {
             Opening opening = store.open(entry.path(), entry.sha256(), entry.sizeBytes());
@@ -480,7 +486,10 @@ public final class LocalFileReplication extends Writes {
         });
     }
 
-    /** Names everything below the storage root that cannot be registered, such as links, each with the reason. Scans the disk. */
+    /**
+     * Names everything below the storage root that cannot be registered, such as links, each with the reason. Scans the
+     * disk.
+     */
     public void unregistrable(String prefix, Consumer<Unregistrable> each) throws StorageException {
         store.unpublished(prefix, new PutStore.Found() {
             @Override

@@ -45,9 +45,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * The connections of a server to the Raft ports of other servers: one for each, whatever the number of groups.
  *
- * <p>A gRPC stream carries one request at a time, so an error or a timeout affects no other request. It then serves a later request, because a
- * new stream costs more than a small request. After timeouts, a connection is replaced at
- * growing intervals, because a TLS handshake on a starved machine takes longer than a request may. Requests on the old connection may finish.
+ * <p>A gRPC stream carries one request at a time, so an error or a timeout affects no other request. It then serves a
+ * later request, because a new stream costs more than a small request. After timeouts, a connection is replaced at
+ * growing intervals, because a TLS handshake on a starved machine takes longer than a request may. Requests on the old
+ * connection may finish.
  *
  * <p>A connection on which another server replies is replaced too, so that the name is resolved again. The caller still
  * gets the reply, because a joining node may know a member by a former id.
@@ -55,7 +56,10 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. The first request to a server may read TLS files, and other requests wait for that.
  */
 public final class MemberConnections implements AutoCloseable {
-    /** A timeout replaces a connection that has had no reply for this long. Grows with each replacement, until a reply comes. */
+    /**
+     * A timeout replaces a connection that has had no reply for this long. Grows with each replacement, until a reply
+     * comes.
+     */
     private static final Backoff SILENCE = new Backoff(Duration.ofSeconds(3), Duration.ofSeconds(12));
     /** Longer than the intervals at which a group polls its members. */
     static final Duration MAX_UNUSED = Duration.ofMinutes(1);
@@ -213,7 +217,10 @@ public final class MemberConnections implements AutoCloseable {
             idle.remove(stream);
         }
 
-        /** Ends the idle streams now, and the others after their replies. A stream would stay on a connection that was replaced. */
+        /**
+         * Ends the idle streams now, and the others after their replies. A stream would stay on a connection that was
+         * replaced.
+         */
         private void endStreams() {
             Queue<RequestStream> ending;
             synchronized (this) {

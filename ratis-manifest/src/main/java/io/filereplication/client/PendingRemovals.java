@@ -13,8 +13,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files that the manifest has deleted or replaced, but that still have their path on this node. They reach the trash a little later.
- * Reads only memory. Not thread-safe.
+ * The files that the manifest has deleted or replaced, but that still have their path on this node. They reach the
+ * trash a little later. Reads only memory. Not thread-safe.
  */
 public final class PendingRemovals {
     /** Maximum time until the next file loses its path. */

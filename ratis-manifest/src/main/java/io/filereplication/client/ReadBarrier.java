@@ -22,16 +22,19 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Implements {@code awaitCurrent} without a log entry. A <em>poll</em> collects the terms of the voters, {@link ReadQuorum} derives a log
- * index from them, and the callers wait until this node has applied that index.
+ * Implements {@code awaitCurrent} without a log entry. A <em>poll</em> collects the terms of the voters,
+ * {@link ReadQuorum} derives a log index from them, and the callers wait until this node has applied that index.
  *
- * <p>One poll runs at a time. Callers share the next poll, because a running one may have replies that are older than their calls. A poll
- * first goes to the members that decided the last one, so a member that is down gets no flood of requests. If a poll fails, or this node
- * does not reach the index in time, the callers wait for a log entry instead, with that entry's timeout and errors.
+ * <p>One poll runs at a time. Callers share the next poll, because a running one may have replies that are older than
+ * their calls. A poll first goes to the members that decided the last one, so a member that is down gets no flood of
+ * requests. If a poll fails, or this node does not reach the index in time, the callers wait for a log entry instead,
+ * with that entry's timeout and errors.
  *
- * <p>Ratis's read index is not used, because a deposed leader of Ratis 3.3.0 can serve it. A leader lease would need a clock.
+ * <p>Ratis's read index is not used, because a deposed leader of Ratis 3.3.0 can serve it. A leader lease would need a
+ * clock.
  *
- * <p>Thread-safe. Never blocks, and adds no work to the apply thread. No lock is held while a request is sent or a future completes.
+ * <p>Thread-safe. Never blocks, and adds no work to the apply thread. No lock is held while a request is sent or a
+ * future completes.
  */
 public final class ReadBarrier implements AutoCloseable {
     /** After this time a poll also goes to the remaining voters. */
@@ -81,7 +84,9 @@ public final class ReadBarrier implements AutoCloseable {
         this.pollsFromNanos = scheduler.nanoTime();
     }
 
-    /** Completes when this node has applied everything that was committed before this call. Callbacks must not block. */
+    /**
+     * Completes when this node has applied everything that was committed before this call. Callbacks must not block.
+     */
     public CompletableFuture<Void> await() {
         synchronized (this) {
             if (!closed && scheduler.nanoTime() - pollsFromNanos >= 0) {

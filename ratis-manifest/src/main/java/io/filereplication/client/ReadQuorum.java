@@ -11,11 +11,12 @@ import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides the log index that a linearizable read must wait for, from reports that were all requested after the read began.
+ * Decides the log index that a linearizable read must wait for, from reports that were all requested after the read
+ * began.
  *
- * <p>The index is the commit index of a leader, once a quorum of <em>that leader's</em> configuration has reported no higher term. A newer
- * leader needs the vote of one of these members, so none was elected before the read began. {@code docs/internals/flow.md} has the
- * argument.
+ * <p>The index is the commit index of a leader, once a quorum of <em>that leader's</em> configuration has reported no
+ * higher term. A newer leader needs the vote of one of these members, so none was elected before the read began.
+ * {@code docs/internals/flow.md} has the argument.
  *
  * <p>Not thread-safe. Uses no clock and does no I/O.
  */
@@ -28,7 +29,10 @@ final class ReadQuorum {
         this.history = history;
     }
 
-    /** Adds the reply of {@code member}. Ignores a report of another history, or of another node that has the member's address. */
+    /**
+     * Adds the reply of {@code member}. Ignores a report of another history, or of another node that has the member's
+     * address.
+     */
     void add(NodeId member, @Nullable TermReport report) {
         if (report != null && report.id().equals(member) && report.history().equals(history)) {
             reports.put(member, report);

@@ -50,10 +50,12 @@ import org.slf4j.LoggerFactory;
  *   ...                      &lt;-    the outcome
  * </pre>
  *
- * <p>Each request is answered from memory. A job begins to delete only within {@link #LEASE} after the member has issued a token that came
- * back, and the caller gives a member up only after that time. So a delayed or replayed request deletes nothing.
+ * <p>Each request is answered from memory. A job begins to delete only within {@link #LEASE} after the member has
+ * issued a token that came back, and the caller gives a member up only after that time. So a delayed or replayed
+ * request deletes nothing.
  *
- * <p>Requests have a tag from the cluster's secret, because an application's state machine may guard its writes but not its queries.
+ * <p>Requests have a tag from the cluster's secret, because an application's state machine may guard its writes but not
+ * its queries.
  *
  * <p>Thread-safe.
  */

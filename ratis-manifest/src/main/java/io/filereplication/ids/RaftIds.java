@@ -41,7 +41,9 @@ public final class RaftIds {
         return address.substring(0, Math.max(0, address.lastIndexOf(':')));
     }
 
-    /** Returns true if {@code peer} is to be a listener. In a configuration, the list that has the peer decides instead. */
+    /**
+     * Returns true if {@code peer} is to be a listener. In a configuration, the list that has the peer decides instead.
+     */
     public static boolean isListener(RaftPeer peer) {
         return peer.getStartupRole() == RaftPeerRole.LISTENER;
     }

@@ -10,7 +10,8 @@ public sealed interface ApplyOutcome {
      * The entry was applied, with or without an effect.
      *
      * @param reply for the writer, read by {@link LogEntries#decodeReply}
-     * @param application the application's bytes of the changes that took effect, in order; see {@link Change#application()}
+     * @param application the application's bytes of the changes that took effect, in order; see
+     *     {@link Change#application()}
      */
     record Applied(ByteString reply, List<ByteString> application) implements ApplyOutcome {
         public Applied {

@@ -25,7 +25,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Writes snapshots on its own thread, one at a time, so that log entries are applied meanwhile. Backs off exponentially after failures.
+ * Writes snapshots on its own thread, one at a time, so that log entries are applied meanwhile. Backs off exponentially
+ * after failures.
  *
  * <p>The apply thread calls all methods, except {@link #abandon} and {@link #close}.
  */
@@ -36,8 +37,8 @@ final class BackgroundSnapshot implements AutoCloseable {
     private static final long IDLE_SECONDS = 1;
 
     /**
-     * Pause after the first failure. Each further one doubles it. Without a pause, each log entry would start a snapshot that fills the
-     * disk of the Raft log.
+     * Pause after the first failure. Each further one doubles it. Without a pause, each log entry would start a
+     * snapshot that fills the disk of the Raft log.
      */
     static final Duration FIRST_PAUSE = Duration.ofSeconds(10);
 
@@ -95,8 +96,8 @@ final class BackgroundSnapshot implements AutoCloseable {
     }
 
     /**
-     * Begins a snapshot if the manifest has applied at least {@code interval} entries since the newest one, and no failure was
-     * recent. Never waits.
+     * Begins a snapshot if the manifest has applied at least {@code interval} entries since the newest one, and no
+     * failure was recent. Never waits.
      */
     void beginIfDue(Manifest manifest, long term, long interval) {
         if (manifest.appliedIndex() - newest >= interval && !isPausing()) {
@@ -104,7 +105,10 @@ final class BackgroundSnapshot implements AutoCloseable {
         }
     }
 
-    /** Counts an applied entry. Returns true if the log since the newest snapshot is larger than both that snapshot and {@link #MIN_LOG_BYTES}. */
+    /**
+     * Counts an applied entry. Returns true if the log since the newest snapshot is larger than both that snapshot and
+     * {@link #MIN_LOG_BYTES}.
+     */
     boolean isOutgrownWith(int entryBytes) {
         loggedBytes += entryBytes;
         return loggedBytes > dueBytes;

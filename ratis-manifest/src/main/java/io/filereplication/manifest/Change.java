@@ -14,12 +14,12 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Puts and deletes of a log entry that take effect together or not at all. Internal: applications use {@link
- * io.filereplication.FileChange}. Each path occurs at most once.
+ * Puts and deletes of a log entry that take effect together or not at all. Internal: applications use
+ * {@link io.filereplication.FileChange}. Each path occurs at most once.
  *
  * @param round the {@link Manifest#round()} in which the bytes of the puts were promised
- * @param application bytes for an application that contains the manifest inside its own state machine. The application gets them if and
- *     only if the change takes effect, see {@link ApplyOutcome.Applied}. Usually empty
+ * @param application bytes for an application that contains the manifest inside its own state machine. The application
+ *     gets them if and only if the change takes effect, see {@link ApplyOutcome.Applied}. Usually empty
  */
 public record Change(long round, List<Delete> deletes, List<Put> puts, ByteString application) {
     /** Maximum number of puts and deletes in one change. */

@@ -19,13 +19,14 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides the outcome of a change. Checks every delete and put before any of them is done, and changes nothing itself. Deletes
- * come first, so one change can replace the file {@code a} by the file {@code a/b}.
+ * Decides the outcome of a change. Checks every delete and put before any of them is done, and changes nothing itself.
+ * Deletes come first, so one change can replace the file {@code a} by the file {@code a/b}.
  *
- * <p>The <i>round</i> is a number in the manifest. A log entry increases it when a node wants to delete promised bytes, or before the voters
- * change. A change names the round in which its holders have promised its bytes. In any later round they may be gone, so a change with new content is
- * then {@link Outcome#EXPIRED}. Content that the path already has needs no promise, because its holders keep it as a registered file.
- * The writer then renews expired promises before it acknowledges the change.
+ * <p>The <i>round</i> is a number in the manifest. A log entry increases it when a node wants to delete promised bytes,
+ * or before the voters change. A change names the round in which its holders have promised its bytes. In any later
+ * round they may be gone, so a change with new content is then {@link Outcome#EXPIRED}. Content that the path already
+ * has needs no promise, because its holders keep it as a registered file. The writer then renews expired promises
+ * before it acknowledges the change.
  */
 final class ChangePlan {
     private final NavigableMap<FilePath, FileEntry> entries;
@@ -62,7 +63,10 @@ final class ChangePlan {
         return change.getDeletesCount() + change.getPutsCount();
     }
 
-    /** Decides the outcome. The first operation of the change is number {@code ordinal} in the log entry at {@code index}. */
+    /**
+     * Decides the outcome. The first operation of the change is number {@code ordinal} in the log entry at
+     * {@code index}.
+     */
     Outcome decide(long index, int ordinal) {
         if (ordinal + operations(change) > Change.MAX_OPERATIONS) {
             return Outcome.INVALID;

@@ -15,9 +15,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.CodedOutputStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.WireFormat;
 
 /**
- * Writes entries as delimited {@link EntryProto}s, with the same bytes as the generated code but without creating message
- * objects. For a snapshot of a million entries, those objects would be a gigabyte of garbage, and each garbage collection stops
- * apply. Not thread-safe.
+ * Writes entries as delimited {@link EntryProto}s, with the same bytes as the generated code but without creating
+ * message objects. For a snapshot of a million entries, those objects would be a gigabyte of garbage, and each garbage
+ * collection stops apply. Not thread-safe.
  */
 final class EntryEncoder {
     private static final int BUFFER_BYTES = 4_096;

@@ -10,13 +10,15 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 
 /**
- * The changes that have expired and are being repeated. The round waits for them, so that a change that takes longer than a round does not
- * expire for ever. An origin may fail or give up, so the wait is limited: to 5 s after the first expiry, and twice as long after each further one.
+ * The changes that have expired and are being repeated. The round waits for them, so that a change that takes longer
+ * than a round does not expire for ever. An origin may fail or give up, so the wait is limited: to 5 s after the first
+ * expiry, and twice as long after each further one.
  *
- * <p>One more round can end meanwhile, by an entry that was sent before its writer saw the expiry. So a change whose attempts take up to 5 s
- * expires at most twice, and each doubling of that time adds one expiry.
+ * <p>One more round can end meanwhile, by an entry that was sent before its writer saw the expiry. So a change whose
+ * attempts take up to 5 s expires at most twice, and each doubling of that time adds one expiry.
  *
- * <p>This is no replicated state: it decides only when the end of a round is proposed, and a later end is always safe. Thread-safe.
+ * <p>This is no replicated state: it decides only when the end of a round is proposed, and a later end is always safe.
+ * Thread-safe.
  */
 final class ExpiredChanges {
     private static final long FIRST_WAIT_NANOS = Duration.ofSeconds(5).toNanos();
@@ -32,7 +34,10 @@ final class ExpiredChanges {
         this.nanoTime = nanoTime;
     }
 
-    /** Records the outcomes of {@code entry}, which {@code session} shows. It {@code isOwn} if this node wrote it. On the apply thread. */
+    /**
+     * Records the outcomes of {@code entry}, which {@code session} shows. It {@code isOwn} if this node wrote it. On
+     * the apply thread.
+     */
     void applied(LogEntryProto entry, Session session, boolean isOwn) {
         if (isOwn && entry.hasOpen()) {
             expiries.clear(); // they were replayed, so their age is unknown, and a full disk may need the round to end

@@ -10,7 +10,8 @@ public final class FirstSnapshot {
     private FirstSnapshot() {}
 
     /**
-     * Writes a snapshot at {@code index} without writer sessions. The group, the round and the log format are those of {@code former}.
+     * Writes a snapshot at {@code index} without writer sessions. The group, the round and the log format are those of
+     * {@code former}.
      *
      * @param entries in path order, all from before {@code index}
      */

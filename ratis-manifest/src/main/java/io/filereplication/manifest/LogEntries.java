@@ -21,7 +21,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with {@link #isEntry}.
+ * The encoding of the manifest's log entries. A state machine that contains a manifest recognizes them with
+ * {@link #isEntry}.
  *
  * <p>Old and new builds write into the same log. So each entry has the lowest format that can carry its content:
  *
@@ -33,10 +34,16 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  */
 public final class LogEntries {
-    /** The id of no history: in the header of a snapshot that was taken before the first session. No process may have it. */
+    /**
+     * The id of no history: in the header of a snapshot that was taken before the first session. No process may have
+     * it.
+     */
     static final UUID NO_HISTORY = new UUID(0, 0);
 
-    /** The newest format that this build understands. It writes this format only when {@link Manifest#enabledFormat} allows it. */
+    /**
+     * The newest format that this build understands. It writes this format only when {@link Manifest#enabledFormat}
+     * allows it.
+     */
     public static final int FORMAT = 1;
 
     /** The format that every build understands. */
@@ -185,7 +192,9 @@ public final class LogEntries {
         }
     }
 
-    /** Returns the history that begins with this entry if it is the first that opens a session. Otherwise returns null. */
+    /**
+     * Returns the history that begins with this entry if it is the first that opens a session. Otherwise returns null.
+     */
     static @Nullable UUID beginning(ByteString bytes) {
         LogEntryProto entry = parse(bytes);
         if (entry == null || !entry.hasOpen() || entry.getOpen().getReplacedEpoch() != Session.NONE) {
@@ -200,8 +209,8 @@ public final class LogEntries {
     }
 
     /**
-     * Returns the format that a build must know to understand {@code entry}. If the entry has a field that this build does not
-     * know, the result is greater than {@code supported}, whatever the entry says.
+     * Returns the format that a build must know to understand {@code entry}. If the entry has a field that this build
+     * does not know, the result is greater than {@code supported}, whatever the entry says.
      */
     static int neededFormat(LogEntryProto entry, int supported) {
         int named = Math.max(entry.getFormat(), entry.getChanges().getEnablesFormat());
@@ -249,7 +258,9 @@ public final class LogEntries {
         return unknown((Message) expected) || unknown(expected.getVersion());
     }
 
-    /** Returns true if {@code message} itself has a field that this build does not know. Does not check nested messages. */
+    /**
+     * Returns true if {@code message} itself has a field that this build does not know. Does not check nested messages.
+     */
     static boolean unknown(Message message) {
         return !message.getUnknownFields().asMap().isEmpty();
     }

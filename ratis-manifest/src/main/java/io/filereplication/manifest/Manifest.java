@@ -34,8 +34,8 @@ import org.slf4j.LoggerFactory;
 /**
  * The map from path to file entry of one group. The map is in memory, and its content depends only on the group's log.
  *
- * <p>Most applications use the plugin's state machine. An application with its own state machine can embed a manifest. That state machine
- * must
+ * <p>Most applications use the plugin's state machine. An application with its own state machine can embed a manifest.
+ * That state machine must
  *
  * <ul>
  *   <li>pass every log entry that was made by {@link LogEntries} to {@link #apply},
@@ -43,11 +43,13 @@ import org.slf4j.LoggerFactory;
  *   <li>write {@link #writeSnapshot} into its own snapshot, and call {@link #loadSnapshot} when it restores one.
  * </ul>
  *
- * <p><b>Threads:</b> {@link #apply}, {@link #advanceTo}, {@link #beginSnapshot} and {@link #loadSnapshot} are called by one thread at a
- * time, in log order. Any thread may call the other methods at any time. Readers take no lock, and apply never waits for them. The methods of
- * {@link ManifestView} may show a part of the change that is being applied. The other reads wait until that change is complete.
+ * <p><b>Threads:</b> {@link #apply}, {@link #advanceTo}, {@link #beginSnapshot} and {@link #loadSnapshot} are called by
+ * one thread at a time, in log order. Any thread may call the other methods at any time. Readers take no lock, and
+ * apply never waits for them. The methods of {@link ManifestView} may show a part of the change that is being applied.
+ * The other reads wait until that change is complete.
  *
- * <p><b>Errors:</b> apply never throws, whatever an entry contains. <b>Durability:</b> none; the log and the snapshots are durable.
+ * <p><b>Errors:</b> apply never throws, whatever an entry contains. <b>Durability:</b> none; the log and the snapshots
+ * are durable.
  */
 public final class Manifest implements ManifestView {
     private static final Logger LOG = LoggerFactory.getLogger(Manifest.class);
@@ -91,7 +93,10 @@ public final class Manifest implements ManifestView {
         this(group, LogEntries.FORMAT);
     }
 
-    /** Creates a manifest with another clock for {@link #isRoundAwaited}, for simulations. Internal: not for applications. */
+    /**
+     * Creates a manifest with another clock for {@link #isRoundAwaited}, for simulations. Internal: not for
+     * applications.
+     */
     @Internal
     public Manifest(GroupId group, LongSupplier nanoTime) {
         this(group, LogEntries.FORMAT, nanoTime);
@@ -141,8 +146,8 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Runs {@code changed} on the apply thread after each applied entry of {@code node}, even one without effect, and after a
-     * snapshot was loaded. {@code changed} must return at once. It sees the manifest directly after that entry.
+     * Runs {@code changed} on the apply thread after each applied entry of {@code node}, even one without effect, and
+     * after a snapshot was loaded. {@code changed} must return at once. It sees the manifest directly after that entry.
      */
     @Internal
     public void watchSession(NodeId node, Runnable changed) {
@@ -165,8 +170,9 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Returns, for each change of the log entry at {@code index}, the entries of its paths directly after that change. Only the {@linkplain
-     * #watchSession watch} of that log entry gets them, and every other call returns null. Internal: not for applications.
+     * Returns, for each change of the log entry at {@code index}, the entries of its paths directly after that change.
+     * Only the {@linkplain #watchSession watch} of that log entry gets them, and every other call returns null.
+     * Internal: not for applications.
      */
     @Internal
     public @Nullable List<Map<FilePath, FileEntry>> entriesAfterChanges(long index) {
@@ -176,7 +182,8 @@ public final class Manifest implements ManifestView {
 
     /**
      * Returns true if the change at {@code place} in the log entry at {@code index} was done, but left all its paths as
-     * they were. Only a {@linkplain #watchSession watch} of that log entry gets this result, and every other call false.
+     * they were. Only a {@linkplain #watchSession watch} of that log entry gets this result, and every other call
+     * false.
      */
     @Internal
     public boolean wasRedundant(long index, int place) {
@@ -186,14 +193,17 @@ public final class Manifest implements ManifestView {
                 && effects.redundant().get(place);
     }
 
-    /** Like {@link #apply(long, ByteString)}. Reads the remaining bytes of the buffer, and does not change its position. */
+    /**
+     * Like {@link #apply(long, ByteString)}. Reads the remaining bytes of the buffer, and does not change its position.
+     */
     public ApplyOutcome apply(long index, ByteBuffer entry) {
         return apply(index, UnsafeByteOperations.unsafeWrap(entry.duplicate()));
     }
 
     /**
-     * Applies the log entry at {@code index}, and notifies the listeners of its changes. An entry at or before {@link #appliedIndex()}
-     * changes nothing. If this build does not understand the entry, the manifest stops before it and applies nothing more.
+     * Applies the log entry at {@code index}, and notifies the listeners of its changes. An entry at or before
+     * {@link #appliedIndex()} changes nothing. If this build does not understand the entry, the manifest stops before
+     * it and applies nothing more.
      */
     public ApplyOutcome apply(long index, ByteString bytes) {
         StoppedBefore before = stopped;
@@ -271,8 +281,8 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Records that the log entry at {@code index} does not belong to the manifest. All earlier entries must have been passed to
-     * this object. Ignored while stopped.
+     * Records that the log entry at {@code index} does not belong to the manifest. All earlier entries must have been
+     * passed to this object. Ignored while stopped.
      */
     public void advanceTo(long index) {
         ManifestState target = state;
@@ -287,7 +297,10 @@ public final class Manifest implements ManifestView {
         }
     }
 
-    /** Returns true if the calling thread is running a listener. Such a thread must not wait for a log entry, because it would wait for itself. */
+    /**
+     * Returns true if the calling thread is running a listener. Such a thread must not wait for a log entry, because it
+     * would wait for itself.
+     */
     @Internal
     public boolean isAnnouncing() {
         return announcing == Thread.currentThread();
@@ -346,9 +359,9 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Returns the reason to reject an entry that can never have an effect, or null. The leader's state machine calls this before the entry
-     * is appended to the log. An entry may use a format as soon as the entry that enables this format was accepted, because another node
-     * can apply that entry before the leader does.
+     * Returns the reason to reject an entry that can never have an effect, or null. The leader's state machine calls
+     * this before the entry is appended to the log. An entry may use a format as soon as the entry that enables this
+     * format was accepted, because another node can apply that entry before the leader does.
      */
     public @Nullable String refusal(ByteString bytes) {
         LogEntryProto entry = LogEntries.parse(bytes);
@@ -374,8 +387,8 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Begins a snapshot of the current manifest. Another thread can write it while this manifest applies further entries. Does not copy
-     * entries. Close the snapshot before you begin the next one.
+     * Begins a snapshot of the current manifest. Another thread can write it while this manifest applies further
+     * entries. Does not copy entries. Close the snapshot before you begin the next one.
      */
     public ManifestSnapshot beginSnapshot() {
         ManifestState target = state;
@@ -396,9 +409,9 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Replaces the manifest by the snapshot in {@code in}, which is read to its end. Readers see either the old or the new
-     * manifest. If the old one was in use, listeners get {@link ManifestListener#replaced}. A stopped manifest continues, because
-     * the snapshot may come from a newer log. After an exception, the old manifest stays.
+     * Replaces the manifest by the snapshot in {@code in}, which is read to its end. Readers see either the old or the
+     * new manifest. If the old one was in use, listeners get {@link ManifestListener#replaced}. A stopped manifest
+     * continues, because the snapshot may come from a newer log. After an exception, the old manifest stays.
      *
      * @throws CorruptSnapshotException if the snapshot is damaged or from another group
      * @throws UnsupportedSnapshotException if a newer build wrote the snapshot
@@ -457,13 +470,19 @@ public final class Manifest implements ManifestView {
         return state.appliedRound();
     }
 
-    /** Returns true if the round should not end yet, because an expired change is being repeated. Internal: not for applications. */
+    /**
+     * Returns true if the round should not end yet, because an expired change is being repeated. Internal: not for
+     * applications.
+     */
     @Internal
     public boolean isRoundAwaited() {
         return expired.delayRound();
     }
 
-    /** Returns the entry that the leader appends for {@code proposal}. A member of 0.4.0 or older does not wait for expired changes by itself. */
+    /**
+     * Returns the entry that the leader appends for {@code proposal}. A member of 0.4.0 or older does not wait for
+     * expired changes by itself.
+     */
     ByteString admit(ByteString proposal) {
         LogEntryProto entry = isRoundAwaited() ? LogEntries.parse(proposal) : null;
         return entry == null || entry.getChanges().getEndsRound() == 0
@@ -533,9 +552,9 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Returns entries that are {@linkplain FilePath#isListedWith listed with} {@code prefix} and come after {@code after} (null: from the
-     * start), in path order, as they are at one log index. Returns at most {@code limit} and at most {@value #MAX_PAGE} entries. An empty
-     * page means that there are no more.
+     * Returns entries that are {@linkplain FilePath#isListedWith listed with} {@code prefix} and come after
+     * {@code after} (null: from the start), in path order, as they are at one log index. Returns at most {@code limit}
+     * and at most {@value #MAX_PAGE} entries. An empty page means that there are no more.
      */
     public List<FileEntry> page(String prefix, @Nullable FilePath after, int limit) {
         return page(prefix, "", after == null ? "" : after.value(), limit);
@@ -558,8 +577,9 @@ public final class Manifest implements ManifestView {
     }
 
     /**
-     * Returns all entries that are {@linkplain FilePath#isListedWith listed with} {@code prefix}, as they are at one log index. Unlike a
-     * sequence of pages, the result never has a part of a change. The index is at least the {@link #appliedIndex()} before this call.
+     * Returns all entries that are {@linkplain FilePath#isListedWith listed with} {@code prefix}, as they are at one
+     * log index. Unlike a sequence of pages, the result never has a part of a change. The index is at least the
+     * {@link #appliedIndex()} before this call.
      */
     public Listing list(String prefix) {
         try (ManifestCursor cursor = new ManifestCursor(state)) {

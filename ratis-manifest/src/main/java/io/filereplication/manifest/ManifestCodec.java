@@ -20,8 +20,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.UnsafeByteOperations;
 
 /**
- * Converts values of the manifest to protobuf messages and back. Internal: not for applications. A field out of range throws an {@link
- * IllegalArgumentException}.
+ * Converts values of the manifest to protobuf messages and back. Internal: not for applications. A field out of range
+ * throws an {@link IllegalArgumentException}.
  */
 public final class ManifestCodec {
     private ManifestCodec() {}

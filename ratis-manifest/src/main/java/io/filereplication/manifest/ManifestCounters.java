@@ -17,7 +17,9 @@ final class ManifestCounters {
     final AtomicLong unreadableEntries = new AtomicLong();
     final AtomicLong listenerFailures = new AtomicLong();
 
-    /** Counts the outcomes of the last entry of {@code session}, or an entry without effect if {@code session} is null. */
+    /**
+     * Counts the outcomes of the last entry of {@code session}, or an entry without effect if {@code session} is null.
+     */
     void count(@Nullable Session session) {
         if (session == null) {
             entriesWithoutEffect.incrementAndGet();

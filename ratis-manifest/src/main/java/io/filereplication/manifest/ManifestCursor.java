@@ -13,8 +13,8 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads the entries as they are at one log index, for a listing or a snapshot, while later log entries are applied. The cursor ignores
- * newer entries, and the apply thread passes it each entry before replacing or deleting that entry.
+ * Reads the entries as they are at one log index, for a listing or a snapshot, while later log entries are applied. The
+ * cursor ignores newer entries, and the apply thread passes it each entry before replacing or deleting that entry.
  *
  * <p>Used by one thread, except for {@link #overwrites}.
  */
@@ -83,7 +83,10 @@ final class ManifestCursor implements AutoCloseable {
         return page;
     }
 
-    /** Returns {@code path} up to the end of the first delimiter after the prefix, or null if there is no such delimiter. */
+    /**
+     * Returns {@code path} up to the end of the first delimiter after the prefix, or null if there is no such
+     * delimiter.
+     */
     private static @Nullable String groupOf(String path, String prefix, String delimiter) {
         int at = delimiter.isEmpty() ? -1 : path.indexOf(delimiter, prefix.length());
         return at < 0 ? null : path.substring(0, at + delimiter.length());

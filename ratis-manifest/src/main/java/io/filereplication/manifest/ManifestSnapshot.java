@@ -5,8 +5,8 @@ import java.io.IOException;
 import java.io.OutputStream;
 
 /**
- * The manifest at one log index. Another thread can write the snapshot while later entries are applied. Close it after use: until
- * then, the manifest keeps the old value of everything that changes.
+ * The manifest at one log index. Another thread can write the snapshot while later entries are applied. Close it after
+ * use: until then, the manifest keeps the old value of everything that changes.
  */
 public final class ManifestSnapshot implements AutoCloseable {
     private final ManifestState state;
@@ -28,8 +28,8 @@ public final class ManifestSnapshot implements AutoCloseable {
 
     /**
      * Writes the snapshot on the calling thread, which must not be the apply thread. Throws
-     * {@link java.io.InterruptedIOException} if the thread is interrupted. Flushes {@code out}, but does not close it or make
-     * anything durable.
+     * {@link java.io.InterruptedIOException} if the thread is interrupted. Flushes {@code out}, but does not close it
+     * or make anything durable.
      */
     public void writeTo(OutputStream out) throws IOException {
         beforeWrite.run();

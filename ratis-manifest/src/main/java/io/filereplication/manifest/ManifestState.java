@@ -22,11 +22,11 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The replicated state and the effect of log entries on it: file entries, writer sessions, the round, the log format, and the id
- * of this history. The state depends only on the log, not on a clock, a random number or this node's name.
+ * The replicated state and the effect of log entries on it: file entries, writer sessions, the round, the log format,
+ * and the id of this history. The state depends only on the log, not on a clock, a random number or this node's name.
  *
- * <p>All state is in one object, so a loaded snapshot replaces it in one step. Only the apply thread writes. Readers take no
- * lock.
+ * <p>All state is in one object, so a loaded snapshot replaces it in one step. Only the apply thread writes. Readers
+ * take no lock.
  */
 final class ManifestState {
     /** Maximum number of writer sessions. A new session replaces the one that was idle longest. */
@@ -91,8 +91,8 @@ final class ManifestState {
     }
 
     /**
-     * Returns a copy of this state with the entries in {@code loaded}, built in one pass. This state must have no entries and
-     * must not be used afterwards.
+     * Returns a copy of this state with the entries in {@code loaded}, built in one pass. This state must have no
+     * entries and must not be used afterwards.
      */
     ManifestState with(SortedEntries loaded) {
         return new ManifestState(this, loaded);
@@ -131,9 +131,9 @@ final class ManifestState {
     }
 
     /**
-     * Waits until {@link #entries} has all changes of the log entry that is being applied, and returns an index up to which
-     * {@link #entries} is complete and after which no change had begun before the call. The apply thread takes no lock and does no I/O
-     * meanwhile, and never waits for the caller.
+     * Waits until {@link #entries} has all changes of the log entry that is being applied, and returns an index up to
+     * which {@link #entries} is complete and after which no change had begun before the call. The apply thread takes no
+     * lock and does no I/O meanwhile, and never waits for the caller.
      */
     long awaitWritten() {
         long applied = appliedIndex;
@@ -282,7 +282,10 @@ final class ManifestState {
         return appliedIndex;
     }
 
-    /** Called when {@link #entries} contains everything up to {@code index}. A reader who sees the index also sees the entries. */
+    /**
+     * Called when {@link #entries} contains everything up to {@code index}. A reader who sees the index also sees the
+     * entries.
+     */
     void setAppliedIndex(long index) {
         appliedRound = round;
         appliedIndex = index;

@@ -52,24 +52,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The Ratis state machine of one file group, which contains the group's {@link Manifest}. Applications do not create it, but get it from
- * {@link io.filereplication.plugin.FileReplicationPlugin#registry()}. A server creates a state machine for each group, through its {@code
- * StateMachine.Registry}. State machines share nothing.
+ * The Ratis state machine of one file group, which contains the group's {@link Manifest}. Applications do not create
+ * it, but get it from {@link io.filereplication.plugin.FileReplicationPlugin#registry()}. A server creates a state
+ * machine for each group, through its {@code StateMachine.Registry}. State machines share nothing.
  *
- * <p><b>Threads:</b> entries, snapshots and reloads come on the group's updater thread. Proposals, {@link #pause} and configurations come
- * on threads of the server, sometimes under its locks. Queries from members arrive on any thread. Only {@link #initialize}, {@link
- * #reinitialize} and {@link #pause} wait for a disk.
+ * <p><b>Threads:</b> entries, snapshots and reloads come on the group's updater thread. Proposals, {@link #pause} and
+ * configurations come on threads of the server, sometimes under its locks. Queries from members arrive on any thread.
+ * Only {@link #initialize}, {@link #reinitialize} and {@link #pause} wait for a disk.
  *
- * <p><b>Errors:</b> apply never throws, because an exception would close the group on this server, and again after every restart. A
- * rejected change is an outcome in the manifest, and its reply succeeds. If this build does not understand an entry, the manifest stops
- * before it. That entry and all later ones fail for their proposers, and no later snapshot is taken. The server keeps serving files until
- * it is upgraded. The manifest also stops before an entry of another state machine, and does not open that machine's directory.
+ * <p><b>Errors:</b> apply never throws, because an exception would close the group on this server, and again after
+ * every restart. A rejected change is an outcome in the manifest, and its reply succeeds. If this build does not
+ * understand an entry, the manifest stops before it. That entry and all later ones fail for their proposers, and no
+ * later snapshot is taken. The server keeps serving files until it is upgraded. The manifest also stops before an entry
+ * of another state machine, and does not open that machine's directory.
  *
  * <p><b>This class relies on the behaviour of Ratis 3.3.0:</b>
  *
  * <ul>
- *   <li>Only {@code pause} and {@code reinitialize} announce an installed snapshot. The snapshot replaces the whole state machine
- *       directory, and this object stays in use.
+ *   <li>Only {@code pause} and {@code reinitialize} announce an installed snapshot. The snapshot replaces the whole
+ *       state machine directory, and this object stays in use.
  *   <li>{@code pause} must change the life cycle to PAUSED, and {@code reinitialize} back to RUNNING.
  *   <li>The base class's {@code queryStale} never completes for an index that is not applied yet.
  * </ul>
@@ -103,7 +104,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private final AtomicLong installedIndex = new AtomicLong(-1);
     /** Ratis calls {@link #takeSnapshot} when this many entries were applied since {@link #reportedIndex}. */
     private volatile long autoTriggerThreshold = Long.MAX_VALUE;
-    /** The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this server. */
+    /**
+     * The last snapshot index reported to Ratis. It must never decrease, because Ratis then closes the group on this
+     * server.
+     */
     private volatile long reportedIndex = -1;
     /** See {@link #relyOnShippingIf}. */
     private volatile BooleanSupplier isShipped = () -> false;
@@ -111,7 +115,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
     private volatile boolean limitsLogBytes;
     /** False if the user has set the number of entries that a purge preserves. */
     private volatile boolean keepsLogOfOlder;
-    /** A snapshot that the log has outgrown, until the purge up to it is requested; otherwise -1. Only the apply thread uses this field. */
+    /**
+     * A snapshot that the log has outgrown, until the purge up to it is requested; otherwise -1. Only the apply thread
+     * uses this field.
+     */
     private long outgrownIndex = -1;
     /** True while Ratis handles {@link #requestPurge}. */
     private volatile boolean isPurging;
@@ -141,28 +148,32 @@ public final class ManifestStateMachine extends BaseStateMachine {
         manifest.pause();
     }
 
-    /** The manifest. It is not settled until {@link #initialize} has loaded it, and empty after the group is removed. */
+    /**
+     * The manifest. It is not settled until {@link #initialize} has loaded it, and empty after the group is removed.
+     */
     public Manifest manifest() {
         return manifest;
     }
 
     /**
-     * Sets the handler for requests from other members, which arrive as stale reads. The handler runs on Ratis's threads, so it must not
-     * block. It returns empty for an invalid request.
+     * Sets the handler for requests from other members, which arrive as stale reads. The handler runs on Ratis's
+     * threads, so it must not block. It returns empty for an invalid request.
      */
     public void answerMembers(Function<ByteString, Optional<ByteString>> handler) {
         memberHandler = handler;
     }
 
     /**
-     * Lets the snapshot that is loaded at startup reuse the journal's objects for equal entries. Otherwise each entry would be in the heap
-     * twice.
+     * Lets the snapshot that is loaded at startup reuse the journal's objects for equal entries. Otherwise each entry
+     * would be in the heap twice.
      */
     public void shareWith(Iterable<FileEntry> inOrderOfPaths) {
         manifest.shareWith(inOrderOfPaths);
     }
 
-    /** Says whether the plugin transfers the snapshots instead of Ratis. {@link #initialize} evaluates the condition. */
+    /**
+     * Says whether the plugin transfers the snapshots instead of Ratis. {@link #initialize} evaluates the condition.
+     */
     public void relyOnShippingIf(BooleanSupplier condition) {
         isShipped = condition;
     }
@@ -259,9 +270,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Called under the server's lock, just before an installed snapshot replaces the state machine directory. Waits until the
-     * received snapshot is durable, because Ratis deletes the log before the snapshot while {@link #reinitialize} runs. If the
-     * disk fails, the installation fails and the leader begins another.
+     * Called under the server's lock, just before an installed snapshot replaces the state machine directory. Waits
+     * until the received snapshot is durable, because Ratis deletes the log before the snapshot while
+     * {@link #reinitialize} runs. If the disk fails, the installation fails and the leader begins another.
      */
     @Override
     public void pause() {
@@ -298,8 +309,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Loads an installed snapshot. If a newer build wrote it, the manifest stops where it is. This node then keeps serving files,
-     * and loads the snapshot after its upgrade. In both cases Ratis continues after the snapshot.
+     * Loads an installed snapshot. If a newer build wrote it, the manifest stops where it is. This node then keeps
+     * serving files, and loads the snapshot after its upgrade. In both cases Ratis continues after the snapshot.
      */
     private boolean load(SingleFileSnapshotInfo snapshot) throws IOException {
         try {
@@ -382,8 +393,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Begins a snapshot if the log has outgrown the newest one. Also writes twice as many snapshots as Ratis triggers, so that there are always
-     * two when Ratis gets the index of the older one.
+     * Begins a snapshot if the log has outgrown the newest one. Also writes twice as many snapshots as Ratis triggers,
+     * so that there are always two when Ratis gets the index of the older one.
      */
     private void applied(long term, long index, int bytes) {
         updateLastAppliedTermIndex(term, index);
@@ -416,8 +427,8 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Makes Ratis call {@link #takeSnapshot} for this group. A direct purge would ignore the leases of members that are catching up, and the
-     * server's settings. After a failure, the next snapshot purges more.
+     * Makes Ratis call {@link #takeSnapshot} for this group. A direct purge would ignore the leases of members that are
+     * catching up, and the server's settings. After a failure, the next snapshot purges more.
      */
     private void requestPurge() {
         isPurging = true;
@@ -428,7 +439,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
                 .whenComplete((reply, failure) -> isPurging = false);
     }
 
-    /** Returns false while the group may belong to another state machine, which would later load a snapshot in this directory as its own. */
+    /**
+     * Returns false while the group may belong to another state machine, which would later load a snapshot in this
+     * directory as its own.
+     */
     private boolean isOwnGroup() {
         return !isForeign && manifest.history() != null;
     }
@@ -436,12 +450,13 @@ public final class ManifestStateMachine extends BaseStateMachine {
     /**
      * Returns the index up to which Ratis purges the log, or -1.
      *
-     * <p>If the auto-trigger threshold or {@link #requestPurge} caused the call, this is the index of the older of the two newest snapshots. If the newest one is
-     * damaged, the log still has all entries after the older one. Keeping a fixed number of entries would not ensure that, because Ratis
-     * counts them from the end of the log. Ratis calls again after the next entries until there is such an index.
+     * <p>If the auto-trigger threshold or {@link #requestPurge} caused the call, this is the index of the older of the
+     * two newest snapshots. If the newest one is damaged, the log still has all entries after the older one. Keeping a
+     * fixed number of entries would not ensure that, because Ratis counts them from the end of the log. Ratis calls
+     * again after the next entries until there is such an index.
      *
-     * <p>If an operator requested the snapshot, or the server stops, this method writes a new one. Ratis 3.3.0 does not call again; see
-     * {@link #requested}.
+     * <p>If an operator requested the snapshot, or the server stops, this method writes a new one. Ratis 3.3.0 does not
+     * call again; see {@link #requested}.
      */
     @Override
     public long takeSnapshot() throws IOException {
@@ -464,8 +479,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Replies with the newest snapshot, also in an automatic call, because Ratis merges an operator's request with that call. After a request or
-     * a stop, a short log stays, so that a member that is down during two restarts needs no snapshot.
+     * Replies with the newest snapshot, also in an automatic call, because Ratis merges an operator's request with that
+     * call. After a request or a stop, a short log stays, so that a member that is down during two restarts needs no
+     * snapshot.
      */
     private long purgeLimit(TermIndex applied, boolean isAutomatic) throws IOException {
         long newest = isAutomatic ? snapshots.newestIndex() : requested(applied);
@@ -485,9 +501,9 @@ public final class ManifestStateMachine extends BaseStateMachine {
     }
 
     /**
-     * Begins a snapshot and waits for it, at most {@link #IDLE_SNAPSHOT_TIMEOUT}. Once a client waits for a log entry, waits at most
-     * {@link #BUSY_SNAPSHOT_TIMEOUT} longer. After a timeout, returns the index of the previous snapshot. Throws if there is none, because
-     * Ratis would report -1 to the operator as a success.
+     * Begins a snapshot and waits for it, at most {@link #IDLE_SNAPSHOT_TIMEOUT}. Once a client waits for a log entry,
+     * waits at most {@link #BUSY_SNAPSHOT_TIMEOUT} longer. After a timeout, returns the index of the previous snapshot.
+     * Throws if there is none, because Ratis would report -1 to the operator as a success.
      */
     private long requested(TermIndex applied) throws IOException {
         snapshots.begin(manifest, applied.getTerm());
@@ -528,7 +544,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
         }
     }
 
-    /** Returns true if a client waits for an entry after {@code applied}. Entries that Ratis itself commits after each client entry do not count. */
+    /**
+     * Returns true if a client waits for an entry after {@code applied}. Entries that Ratis itself commits after each
+     * client entry do not count.
+     */
     private boolean hasWaitingEntry(long applied) throws IOException {
         RaftLog log;
         try {
@@ -550,7 +569,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
         return files;
     }
 
-    /** Always fails: read a node's own manifest instead. {@code FileReplication.awaitCurrent} makes such reads linearizable. */
+    /**
+     * Always fails: read a node's own manifest instead. {@code FileReplication.awaitCurrent} makes such reads
+     * linearizable.
+     */
     @Override
     public CompletableFuture<Message> query(Message request) {
         return CompletableFuture.failedFuture(new StateMachineException(

@@ -5,15 +5,17 @@ import java.util.HashMap;
 import java.util.Map;
 
 /**
- * Interns {@link NodeId}s, so that all entries of one origin share an object. Interns at most {@value #MAX_SHARED} different origins. Not
- * thread-safe.
+ * Interns {@link NodeId}s, so that all entries of one origin share an object. Interns at most {@value #MAX_SHARED}
+ * different origins. Not thread-safe.
  */
 final class Origins {
     private static final int MAX_SHARED = 10_000;
 
     private final Map<String, NodeId> known = new HashMap<>();
 
-    /** Returns the node id with the name {@code value}. Throws {@link IllegalArgumentException} if the name is invalid. */
+    /**
+     * Returns the node id with the name {@code value}. Throws {@link IllegalArgumentException} if the name is invalid.
+     */
     NodeId intern(String value) {
         NodeId found = known.get(value);
         if (found != null) {

@@ -6,11 +6,13 @@ import java.util.Arrays;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds the path at which a search for any text begins. The keys of the manifest are valid paths, but a prefix or the end of a page
- * need not be one: {@code a/}, {@code a//b}, or a text with a control character.
+ * Finds the path at which a search for any text begins. The keys of the manifest are valid paths, but a prefix or the
+ * end of a page need not be one: {@code a/}, {@code a//b}, or a text with a control character.
  */
 final class PathBounds {
-    /** The characters that follow a forbidden one, and the separator, which may follow a segment of the maximum length. */
+    /**
+     * The characters that follow a forbidden one, and the separator, which may follow a segment of the maximum length.
+     */
     private static final int[] NEXT_ALLOWED = {' ', '/', '0', ']', 0xa0, 0xe000};
 
     private PathBounds() {}

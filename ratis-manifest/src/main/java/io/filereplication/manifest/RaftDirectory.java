@@ -26,8 +26,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Finds out which state machine has written the Raft directory of a group, and changes nothing there.
  *
- * <p>A manifest must not open the directory of another state machine: it would skip the log entries, treat the snapshots as damaged, and
- * purge the log. These signs show such a directory:
+ * <p>A manifest must not open the directory of another state machine: it would skip the log entries, treat the
+ * snapshots as damaged, and purge the log. These signs show such a directory:
  *
  * <ul>
  *   <li>a log entry that does not begin like one of a manifest
@@ -36,8 +36,8 @@ import org.slf4j.LoggerFactory;
  *   <li>the record of a state machine's own snapshot directory
  * </ul>
  *
- * <p>A marker file would be less reliable: the directories of earlier releases lack it, and it would stay when another state machine uses
- * the directory later.
+ * <p>A marker file would be less reliable: the directories of earlier releases lack it, and it would stay when another
+ * state machine uses the directory later.
  */
 public final class RaftDirectory {
     private static final Logger LOG = LoggerFactory.getLogger(RaftDirectory.class);
@@ -56,7 +56,10 @@ public final class RaftDirectory {
     /** The evidence in the first bytes of a file. */
     enum Beginning {
         MANIFEST,
-        /** Nothing or zeros, as after a fault of the disk. Such a file is a manifest's only beside another snapshot of a manifest. */
+        /**
+         * Nothing or zeros, as after a fault of the disk. Such a file is a manifest's only beside another snapshot of a
+         * manifest.
+         */
         BLANK,
         OTHER;
 

@@ -6,8 +6,9 @@ import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
- * The writer session of a node: the numbered sequence of log entries that one of its processes writes (Raft dissertation, section 6.3).
- * Internal: not for applications. The session detects duplicate and late entries, and keeps the result of an entry whose reply was lost.
+ * The writer session of a node: the numbered sequence of log entries that one of its processes writes (Raft
+ * dissertation, section 6.3). Internal: not for applications. The session detects duplicate and late entries, and keeps
+ * the result of an entry whose reply was lost.
  *
  * @param node the node
  * @param process the process that writes; random bits, new at each start

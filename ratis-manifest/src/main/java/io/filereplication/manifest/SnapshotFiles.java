@@ -34,9 +34,9 @@ import org.slf4j.LoggerFactory;
 /**
  * The snapshot files of one group: {@code snapshot.<term>_<index>} in Ratis's state machine directory.
  *
- * <p>No other files are stored there, because an installed snapshot replaces the whole directory. The directory's content can therefore
- * change at any time. {@link #refresh} reads the directory. All other methods use the cached listing, because Ratis calls them often and
- * under its locks.
+ * <p>No other files are stored there, because an installed snapshot replaces the whole directory. The directory's
+ * content can therefore change at any time. {@link #refresh} reads the directory. All other methods use the cached
+ * listing, because Ratis calls them often and under its locks.
  */
 final class SnapshotFiles implements StateMachineStorage {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotFiles.class);
@@ -92,8 +92,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Recovers snapshots from {@code sm.tmp<date>}. To install a snapshot, Ratis renames {@code sm} to this name, and then the received
-     * directory to {@code sm}. If the process was killed in between, the only snapshots are there.
+     * Recovers snapshots from {@code sm.tmp<date>}. To install a snapshot, Ratis renames {@code sm} to this name, and
+     * then the received directory to {@code sm}. If the process was killed in between, the only snapshots are there.
      */
     private void takeBack() throws IOException {
         for (Path replaced : replacedDirectories()) {
@@ -116,8 +116,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Deletes the leftovers of interrupted installations, which Ratis never cleans up. Call this when the manifest is loaded, so that no
-     * file is the only copy.
+     * Deletes the leftovers of interrupted installations, which Ratis never cleans up. Call this when the manifest is
+     * loaded, so that no file is the only copy.
      */
     void deleteInterruptedInstalls() throws IOException {
         List<Path> left = new ArrayList<>(replacedDirectories());
@@ -132,8 +132,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Makes a received snapshot durable. Ratis 3.3.0 does not fsync the received files. Ratis then renames them into place and
-     * immediately deletes the log before the snapshot, so a power failure could destroy both.
+     * Makes a received snapshot durable. Ratis 3.3.0 does not fsync the received files. Ratis then renames them into
+     * place and immediately deletes the log before the snapshot, so a power failure could destroy both.
      */
     void syncReceived() throws IOException {
         Path arriving = received;
@@ -142,7 +142,9 @@ final class SnapshotFiles implements StateMachineStorage {
         }
     }
 
-    /** Makes the directory and its files durable, and then reads the directory again. An install replaces the directory. */
+    /**
+     * Makes the directory and its files durable, and then reads the directory again. An install replaces the directory.
+     */
     void refreshDurably() throws IOException {
         syncTree(directory());
         Path parent = directory().getParent();
@@ -242,7 +244,10 @@ final class SnapshotFiles implements StateMachineStorage {
         refresh();
     }
 
-    /** Checks that the disk has free space for a snapshot that is a quarter larger than the newest one, plus a reserve for the Raft log. */
+    /**
+     * Checks that the disk has free space for a snapshot that is a quarter larger than the newest one, plus a reserve
+     * for the Raft log.
+     */
     private void checkFreeSpace() throws IOException {
         long size = newestBytes();
         long needed = size + size / 4 + LOG_RESERVE_BYTES;
@@ -255,8 +260,8 @@ final class SnapshotFiles implements StateMachineStorage {
     }
 
     /**
-     * Ratis calls this on the apply thread after each {@code takeSnapshot}, even if there is no new one. So this method only acts if the
-     * directory was read again since the last cleanup, and deletes files on another thread.
+     * Ratis calls this on the apply thread after each {@code takeSnapshot}, even if there is no new one. So this method
+     * only acts if the directory was read again since the last cleanup, and deletes files on another thread.
      */
     @Override
     public void cleanupOldSnapshots(SnapshotRetentionPolicy policy) {

@@ -21,9 +21,10 @@ import java.nio.charset.StandardCharsets;
  *
  * <p>Nothing follows the trailer. A snapshot is loaded only if all of it was read and the digest is right.
  *
- * <p><b>Newer builds</b> may add kinds of blocks and fields of messages, and write them only when their log format is enabled.
- * They keep magic, blocks and trailer as they are. So each build can check the digest of a newer snapshot, and tell it from a
- * damaged one. Snapshots have no format number of their own, because the members would have to agree on that number too.
+ * <p><b>Newer builds</b> may add kinds of blocks and fields of messages, and write them only when their log format is
+ * enabled. They keep magic, blocks and trailer as they are. So each build can check the digest of a newer snapshot, and
+ * tell it from a damaged one. Snapshots have no format number of their own, because the members would have to agree on
+ * that number too.
  */
 final class SnapshotFormat {
     static final byte[] MAGIC = "FRMANIF\n".getBytes(StandardCharsets.US_ASCII);

@@ -15,13 +15,16 @@ import org.slf4j.LoggerFactory;
 /**
  * Selects the snapshot from which a node starts: the newest undamaged one, if the log still has all later entries.
  *
- * <p>Damaged snapshots are renamed. If the log does not reach back to the previous snapshot, the start fails with instructions for the
- * operator. Otherwise it would silently miss the purged entries.
+ * <p>Damaged snapshots are renamed. If the log does not reach back to the previous snapshot, the start fails with
+ * instructions for the operator. Otherwise it would silently miss the purged entries.
  */
 record SnapshotLoader(SnapshotFiles files, LogSegments log) {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotLoader.class);
 
-    /** Loads the newest undamaged snapshot into {@code manifest}. Returns its position, or null if the log must be applied from the beginning. */
+    /**
+     * Loads the newest undamaged snapshot into {@code manifest}. Returns its position, or null if the log must be
+     * applied from the beginning.
+     */
     @Nullable
     TermIndex loadNewestIntact(Manifest manifest, RaftStorage storage) throws IOException {
         while (true) {

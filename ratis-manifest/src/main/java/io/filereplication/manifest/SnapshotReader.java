@@ -20,8 +20,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Parser;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a snapshot into a new {@link ManifestState}, with one block in memory at a time. The state is returned only after the digest and
- * the totals in the trailer were verified.
+ * Reads a snapshot into a new {@link ManifestState}, with one block in memory at a time. The state is returned only
+ * after the digest and the totals in the trailer were verified.
  */
 final class SnapshotReader {
     private final InputStream in;
@@ -123,8 +123,8 @@ final class SnapshotReader {
     }
 
     /**
-     * Rejects the snapshot if it has a field that this build does not know. Ignoring the field would make this manifest diverge from the
-     * others.
+     * Rejects the snapshot if it has a field that this build does not know. Ignoring the field would make this manifest
+     * diverge from the others.
      */
     private void rejectUnknown(Message message) {
         if (LogEntries.unknown(message)) {

@@ -15,8 +15,8 @@ import java.util.SortedMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The entries of a snapshot in path order, in a form from which a skip list is built in one pass. A million single insertions
- * would take several times as long.
+ * The entries of a snapshot in path order, in a form from which a skip list is built in one pass. A million single
+ * insertions would take several times as long.
  *
  * <p>Not thread-safe. Does not support views of a part, because building the list does not need them.
  */

@@ -4,8 +4,9 @@ import io.filereplication.NodeId;
 import java.util.Set;
 
 /**
- * Receives the events of a {@link ManifestStateMachine} that are not entries of the manifest. Internal: not for applications. Ratis's
- * threads call these methods, sometimes under locks, so an implementation must return at once. Exceptions are logged and ignored.
+ * Receives the events of a {@link ManifestStateMachine} that are not entries of the manifest. Internal: not for
+ * applications. Ratis's threads call these methods, sometimes under locks, so an implementation must return at once.
+ * Exceptions are logged and ignored.
  */
 public interface StateMachineObserver {
     /** Ignores all events. */
@@ -15,12 +16,14 @@ public interface StateMachineObserver {
     default void initialized(long appliedIndex) {}
 
     /**
-     * The group's members have changed: voters and listeners of the current configuration, and of the previous one during a
-     * change. Called under the server's lock.
+     * The group's members have changed: voters and listeners of the current configuration, and of the previous one
+     * during a change. Called under the server's lock.
      */
     default void configurationChanged(long index, Set<NodeId> members) {}
 
-    /** A snapshot from the leader is in place. {@link io.filereplication.ManifestListener#replaced} was called before. */
+    /**
+     * A snapshot from the leader is in place. {@link io.filereplication.ManifestListener#replaced} was called before.
+     */
     default void snapshotInstalled(long index) {}
 
     /** A snapshot of this node is durable. Called on the snapshot writer's thread. */
@@ -29,7 +32,9 @@ public interface StateMachineObserver {
     /** The manifest has stopped and applies nothing more. */
     default void stopped(StoppedBefore reason) {}
 
-    /** Ratis could not write its log, and will not try again before a restart. Called on the thread that writes the log. */
+    /**
+     * Ratis could not write its log, and will not try again before a restart. Called on the thread that writes the log.
+     */
     default void logFailed(Throwable cause) {}
 
     /**

@@ -27,11 +27,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Truncates the torn log entries that were being written during a power failure. Without this, Ratis 3.3.0 treats them as corrupt and does
- * not start.
+ * Truncates the torn log entries that were being written during a power failure. Without this, Ratis 3.3.0 treats them
+ * as corrupt and does not start.
  *
- * <p>Ratis preallocates the segment with zeros, and an interrupted write leaves entire sectors of these zeros. This node has not
- * acknowledged such an entry or a later one, so they can be removed. An entry that is corrupt in another way stays, and Ratis reports it.
+ * <p>Ratis preallocates the segment with zeros, and an interrupted write leaves entire sectors of these zeros. This
+ * node has not acknowledged such an entry or a later one, so they can be removed. An entry that is corrupt in another
+ * way stays, and Ratis reports it.
  */
 public final class TornLogEntries {
     private static final Logger LOG = LoggerFactory.getLogger(TornLogEntries.class);
@@ -44,9 +45,9 @@ public final class TornLogEntries {
     private TornLogEntries() {}
 
     /**
-     * Removes torn entries from the end of a group's log, and makes the others durable, because the previous process may have been killed
-     * before its fsync. Also redoes a rename of a log segment that was lost in the power failure. Call this in {@code
-     * StateMachine.initialize}: Ratis has locked the storage then, and has not read the log.
+     * Removes torn entries from the end of a group's log, and makes the others durable, because the previous process
+     * may have been killed before its fsync. Also redoes a rename of a log segment that was lost in the power failure.
+     * Call this in {@code StateMachine.initialize}: Ratis has locked the storage then, and has not read the log.
      */
     public static void remove(RaftServer server, RaftStorage storage) throws IOException {
         remove(storage, limit(server), messages(server));
@@ -54,9 +55,9 @@ public final class TornLogEntries {
     }
 
     /**
-     * Fails if Ratis would drop a damaged entry and all later ones, as it does with {@code WARN_AND_RETURN}, and no other
-     * voter has them. Later files would be lost, and deleted ones would return. With other voters, {@code LogWitness}
-     * notices the shorter log, and the leader repairs it. Call this after {@link #remove}.
+     * Fails if Ratis would drop a damaged entry and all later ones, as it does with {@code WARN_AND_RETURN}, and no
+     * other voter has them. Later files would be lost, and deleted ones would return. With other voters,
+     * {@code LogWitness} notices the shorter log, and the leader repairs it. Call this after {@link #remove}.
      */
     static void requireNoSilentLoss(RaftServer server, RaftGroupId group, RaftStorage storage) throws IOException {
         if (storage.getLogCorruptionPolicy() == CorruptionPolicy.EXCEPTION
@@ -129,8 +130,9 @@ public final class TornLogEntries {
     }
 
     /**
-     * Returns true if the entry at {@code start} stops where a sector begins and zeros follow, or if the file ends in the entry's length.
-     * If the length itself is damaged, it can lead to the zeros after the end of the log. The log rarely ends exactly at a sector boundary.
+     * Returns true if the entry at {@code start} stops where a sector begins and zeros follow, or if the file ends in
+     * the entry's length. If the length itself is damaged, it can lead to the zeros after the end of the log. The log
+     * rarely ends exactly at a sector boundary.
      */
     private static boolean isTorn(FileChannel log, long start) throws IOException {
         if (start >= log.size()) {

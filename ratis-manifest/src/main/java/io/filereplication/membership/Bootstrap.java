@@ -108,8 +108,9 @@ final class Bootstrap {
     }
 
     /**
-     * Returns the standing once the log has its first entry. A listener may have been a voter, with a log that is lost. While it replays the
-     * configurations of that time, Ratis makes it a follower again, so it must abstain until it has caught up.
+     * Returns the standing once the log has its first entry. A listener may have been a voter, with a log that is lost.
+     * While it replays the configurations of that time, Ratis makes it a follower again, so it must abstain until it
+     * has caught up.
      */
     Standing afterFirstEntry() {
         return isListener ? NEW_LISTENER : Standing.VOTING;

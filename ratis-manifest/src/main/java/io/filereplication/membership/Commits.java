@@ -71,7 +71,9 @@ final class Commits {
         return TermIndex.valueOf(commit.term(), commit.index());
     }
 
-    /** Adds the fingerprints of the last terms, as far as their entries are committed and not purged. May read the disk. */
+    /**
+     * Adds the fingerprints of the last terms, as far as their entries are committed and not purged. May read the disk.
+     */
     static List<Commit> withFingerprints(List<Commit> commits, RaftLog log) throws IOException {
         List<Commit> all = new ArrayList<>(commits);
         for (int i = Math.max(1, all.size() - FINGERPRINT_SEARCH_LIMIT); i < all.size(); i++) {

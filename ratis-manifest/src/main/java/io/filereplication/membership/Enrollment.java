@@ -44,14 +44,17 @@ public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration
     }
 
     /**
-     * The group with which the server starts. Ratis takes its role from this group, so a listener that waits to be added lists
-     * itself.
+     * The group with which the server starts. Ratis takes its role from this group, so a listener that waits to be
+     * added lists itself.
      */
     public RaftGroup groupOfServer() {
         return group.getPeers().isEmpty() && isListener() ? RaftGroup.valueOf(group.getGroupId(), self) : group;
     }
 
-    /** Returns true if a program has listed this node as a listener among the initial members. Such a node needs no {@link Bootstrap}. */
+    /**
+     * Returns true if a program has listed this node as a listener among the initial members. Such a node needs no
+     * {@link Bootstrap}.
+     */
     public boolean isListedAsListener() {
         RaftPeer listed = group.getPeer(self.getId());
         return listed != null && RaftIds.isListener(listed);

@@ -62,7 +62,10 @@ public final class JoinHandler {
          */
         void prove(RaftPeer joining) throws IOException, InterruptedException;
 
-        /** Makes the node a member with its startup role, in place of the members at its address, and returns the voters. {@code waiting} gets the progress. */
+        /**
+         * Makes the node a member with its startup role, in place of the members at its address, and returns the
+         * voters. {@code waiting} gets the progress.
+         */
         List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout, Consumer<String> waiting)
                 throws IOException, InterruptedException;
     }

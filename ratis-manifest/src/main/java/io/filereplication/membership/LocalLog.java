@@ -152,8 +152,9 @@ final class LocalLog {
     }
 
     /**
-     * Writes {@code raft-meta.conf} again if it is missing or older than the applied configuration in the log. Ratis writes that file only while
-     * it applies the entry, so the node would forget its members with the next purge. Returns true if it wrote the file. Blocks.
+     * Writes {@code raft-meta.conf} again if it is missing or older than the applied configuration in the log. Ratis
+     * writes that file only while it applies the entry, so the node would forget its members with the next purge.
+     * Returns true if it wrote the file. Blocks.
      */
     boolean restoreConfiguration() throws IOException {
         Path file = division.getRaftStorage()

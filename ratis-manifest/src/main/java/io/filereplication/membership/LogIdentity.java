@@ -113,7 +113,8 @@ public final class LogIdentity {
     /**
      * @param members returns the members and the nodes that the settings list
      * @param clients makes a client for the given peers
-     * @param isOfApplication true if the application's own state machine contains the manifest. Such a member need not respond, and its RPCs pass
+     * @param isOfApplication true if the application's own state machine contains the manifest. Such a member need not
+     *     respond, and its RPCs pass
      */
     LogIdentity(
             NodeId self,

@@ -206,8 +206,8 @@ public final class LogWitness implements AutoCloseable {
     }
 
     /**
-     * Records that the log had reached {@code index} according to another member, so that a restart without that member finds the loss again.
-     * Blocks.
+     * Records that the log had reached {@code index} according to another member, so that a restart without that member
+     * finds the loss again. Blocks.
      */
     void recordLoss(LocalLog local, long index) {
         synchronized (this) {

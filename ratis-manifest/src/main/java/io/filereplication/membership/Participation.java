@@ -138,7 +138,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * @param enrollment null in an application's own server, which decides itself if a node with an empty log takes part
+     * @param enrollment null in an application's own server, which decides itself if a node with an empty log takes
+     *     part
      * @param known returns the members and the nodes that the settings list
      * @param clients makes a client for the given peers
      * @param isOfApplication see {@link LogIdentity}

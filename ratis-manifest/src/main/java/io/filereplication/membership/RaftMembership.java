@@ -23,18 +23,21 @@ import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The group's voters and listeners, from the Raft configuration. While the configuration is changing, the members of the previous
- * one are included. Empty before the server exists. The addresses in the configuration date from its last change, so
- * the addresses in the settings take precedence.
+ * The group's voters and listeners, from the Raft configuration. While the configuration is changing, the members of
+ * the previous one are included. Empty before the server exists. The addresses in the configuration date from its last
+ * change, so the addresses in the settings take precedence.
  *
- * <p>Moved members cannot be handled by rewriting {@code raft-meta.conf}, as Ratis's shell does, because newer configurations in the log
- * replace that file.
+ * <p>Moved members cannot be handled by rewriting {@code raft-meta.conf}, as Ratis's shell does, because newer
+ * configurations in the log replace that file.
  */
 public final class RaftMembership implements Membership, DataStreamAddresses {
     private final Supplier<RaftServer.@Nullable Division> division;
     /** Addresses that take precedence over those in the configuration. */
     private final Map<RaftPeerId, RaftPeer> addresses;
-    /** Cache of the members, which are needed for every file. A configuration object never changes, so the cache is valid for the same object. */
+    /**
+     * Cache of the members, which are needed for every file. A configuration object never changes, so the cache is
+     * valid for the same object.
+     */
     private volatile @Nullable CachedMembers cache;
     /**
      * A node that has requested to join. Its address is needed to verify that it knows the secret; no files are
@@ -118,9 +121,9 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
     }
 
     /**
-     * Nodes that the settings list as members, but that the group never had. {@code hasWritten} tells if a node has written to the
-     * group's log, as every member does. A removed member may stay listed, and a new member need not be listed. Empty while this
-     * node is not a member itself.
+     * Nodes that the settings list as members, but that the group never had. {@code hasWritten} tells if a node has
+     * written to the group's log, as every member does. A removed member may stay listed, and a new member need not be
+     * listed. Empty while this node is not a member itself.
      */
     public Set<NodeId> listedButNeverMembers(Predicate<NodeId> hasWritten) {
         Set<NodeId> members = members();

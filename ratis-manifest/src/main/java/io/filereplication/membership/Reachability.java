@@ -159,7 +159,10 @@ public final class Reachability {
         });
     }
 
-    /** Requests the report of {@code voter}. Completes with null for an older build, and fails if another node has the voter's address. */
+    /**
+     * Requests the report of {@code voter}. Completes with null for an older build, and fails if another node has the
+     * voter's address.
+     */
     CompletableFuture<@Nullable ReachReport> request(NodeId voter) {
         return voters.send(voter, ReachReport.REQUEST).<@Nullable ReachReport>thenApply(reply -> {
             ReachReport report = ReachReport.decode(reply);

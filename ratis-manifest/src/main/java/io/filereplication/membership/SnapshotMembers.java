@@ -36,7 +36,10 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
     private final RaftServer server;
     /** The addresses in the settings. Ratis keeps the old addresses of members that have moved, also on the leader. */
     private final List<RaftPeer> addresses;
-    /** The members that a leader has named in its notification to install a snapshot. Newer than this node's configuration, which may be empty. */
+    /**
+     * The members that a leader has named in its notification to install a snapshot. Newer than this node's
+     * configuration, which may be empty.
+     */
     private volatile Collection<RaftPeer> named = List.of();
 
     public SnapshotMembers(NodeId self, RaftGroupId group, RaftServer server, List<RaftPeer> addresses) {
@@ -76,7 +79,10 @@ public final class SnapshotMembers implements Membership, DataStreamAddresses {
                 .orElseGet(() -> peers().get(id));
     }
 
-    /** Voters and listeners, and on the leader the nodes that it is adding. Empty if the server does not serve the group. */
+    /**
+     * Voters and listeners, and on the leader the nodes that it is adding. Empty if the server does not serve the
+     * group.
+     */
     private Map<NodeId, RaftPeer> peers() {
         Map<NodeId, RaftPeer> peers = new LinkedHashMap<>();
         try {

@@ -121,7 +121,10 @@ public final class Succession {
                 .orElse(null);
     }
 
-    /** If this node leads, and a quorum remains without it, hands over to the best connected voter. Completes within a few seconds, and never exceptionally. */
+    /**
+     * If this node leads, and a quorum remains without it, hands over to the best connected voter. Completes within a
+     * few seconds, and never exceptionally.
+     */
     public CompletableFuture<?> resign() {
         return raft.isLeader() ? handOver("this node is stopping", true) : CompletableFuture.completedFuture(null);
     }

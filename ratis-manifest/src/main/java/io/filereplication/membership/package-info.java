@@ -3,7 +3,8 @@
  *
  * <p><b>Place in the flow:</b> in front of Ratis. {@code plugin} connects these classes to a server.
  *
- * <p><b>Invariant:</b> logs of different histories never exchange votes or entries, and a node that has lost a part of its log does not vote.
+ * <p><b>Invariant:</b> logs of different histories never exchange votes or entries, and a node that has lost a part of
+ * its log does not vote.
  */
 @io.filereplication.Internal
 @org.jspecify.annotations.NullMarked

@@ -201,7 +201,10 @@ public final class Catalogue {
                     "Investigate if checksum_mismatch, authentication or unsupported_version is above 0 for a member",
                     Catalogue::failures));
 
-    /** The names are those of {@link io.filereplication.serve.ServeStats#toMap()} with the prefix {@code serve_}. Reasons and kinds are labels. */
+    /**
+     * The names are those of {@link io.filereplication.serve.ServeStats#toMap()} with the prefix {@code serve_}.
+     * Reasons and kinds are labels.
+     */
     private static final List<Metric> SERVE = List.of(
             gauge(
                     "serve_paused",

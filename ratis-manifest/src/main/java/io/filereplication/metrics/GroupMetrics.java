@@ -25,8 +25,8 @@ import org.jspecify.annotations.Nullable;
  * {@code _count}, {@code _mean}, {@code _p50}, {@code _p95} and {@code _p99}. All of these except {@code _count} cover
  * the last minute.
  *
- * <p>Ratis's counters and timers are not used: the core would need Ratis, and a {@code Timekeeper} cannot measure a pull that waits, fails
- * twice, and ends on another thread.
+ * <p>Ratis's counters and timers are not used: the core would need Ratis, and a {@code Timekeeper} cannot measure a
+ * pull that waits, fails twice, and ends on another thread.
  *
  * <p>Thread-safe. Reading a metric holds a lock only for a map look-up, and never blocks on I/O.
  */
@@ -60,7 +60,10 @@ public final class GroupMetrics implements AutoCloseable {
 
     private final Map<List<String>, Long> s3Requests = new ConcurrentHashMap<>();
 
-    /** The constructor takes no reading, because it may run in the registry, for which Ratis's {@code getDivision} waits. */
+    /**
+     * The constructor takes no reading, because it may run in the registry, for which Ratis's {@code getDivision}
+     * waits.
+     */
     private volatile @Nullable Taken newest;
 
     /** Names of the gauges for label values. Guarded by this object. */
@@ -70,7 +73,10 @@ public final class GroupMetrics implements AutoCloseable {
     private Scheduler.@Nullable Cancellable next;
     private boolean closed;
 
-    /** Creates the metrics of {@code member}. {@code source} provides readings and must be fast. {@code scheduler} provides the clock and the threads. */
+    /**
+     * Creates the metrics of {@code member}. {@code source} provides readings and must be fast. {@code scheduler}
+     * provides the clock and the threads.
+     */
     public GroupMetrics(RaftGroupMemberId member, Supplier<Reading> source, Scheduler scheduler) {
         this.member = member;
         this.scheduler = scheduler;

@@ -17,12 +17,14 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The meters of the {@link Catalogue} in one registry of Micrometer. This is the only class of the package that needs Micrometer.
+ * The meters of the {@link Catalogue} in one registry of Micrometer. This is the only class of the package that needs
+ * Micrometer.
  *
- * <p>Counters and gauges read a cached {@link Sample} when the registry reads them. Micrometer has no histogram that reads a function,
- * so each update records the new durations in a timer.
+ * <p>Counters and gauges read a cached {@link Sample} when the registry reads them. Micrometer has no histogram that
+ * reads a function, so each update records the new durations in a timer.
  *
- * <p>Thread-safe. Updates hold this object's lock while they call the registry. Reading a meter takes no lock of this class.
+ * <p>Thread-safe. Updates hold this object's lock while they call the registry. Reading a meter takes no lock of this
+ * class.
  */
 public final class MicrometerExport implements NodeMetrics.Export {
     private static final double NANOS_PER_SECOND = 1e9;
@@ -41,7 +43,9 @@ public final class MicrometerExport implements NodeMetrics.Export {
         this.ticker = ticker;
     }
 
-    /** Registers the meters of {@code metrics}, and keeps them up to date until either argument is closed. Idempotent. */
+    /**
+     * Registers the meters of {@code metrics}, and keeps them up to date until either argument is closed. Idempotent.
+     */
     public static void bind(NodeMetrics metrics, MeterRegistry registry) {
         metrics.export(registry, new MicrometerExport(registry, metrics.ticker()));
     }
@@ -173,7 +177,10 @@ public final class MicrometerExport implements NodeMetrics.Export {
                             .register(registry);
         }
 
-        /** A peer that has left keeps its last number until the next update, because 0 would look like a reset or a failure. */
+        /**
+         * A peer that has left keeps its last number until the next update, because 0 would look like a reset or a
+         * failure.
+         */
         private double read() {
             Number now = group.sample().numbersOf(series.metric()).getOrDefault(series.labelValues(), last);
             last = now;
@@ -196,8 +203,9 @@ public final class MicrometerExport implements NodeMetrics.Export {
         }
 
         /**
-         * Records the new durations, of which only the buckets and the sum are known. Each gets the same relative position in its
-         * bucket, chosen so that the sum is right. The last bucket has no upper bound, and takes the rest.
+         * Records the new durations, of which only the buckets and the sum are known. Each gets the same relative
+         * position in its bucket, chosen so that the sum is right. The last bucket has no upper bound, and takes the
+         * rest.
          */
         void advanceTo(DurationCounts now) {
             DurationCounts added = now.since(recorded);

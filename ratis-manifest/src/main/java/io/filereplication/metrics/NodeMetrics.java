@@ -12,8 +12,8 @@ import java.util.function.Supplier;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 
 /**
- * The metrics of all groups of a server: those with files, and those of which only the snapshots are shipped. Uses no class of
- * Micrometer, so it loads without that library. Thread-safe.
+ * The metrics of all groups of a server: those with files, and those of which only the snapshots are shipped. Uses no
+ * class of Micrometer, so it loads without that library. Thread-safe.
  */
 public final class NodeMetrics implements AutoCloseable {
     private final Scheduler scheduler;
@@ -73,8 +73,8 @@ public final class NodeMetrics implements AutoCloseable {
     }
 
     /**
-     * Updates {@code export} now and then regularly, until this object or the registry is closed. Does nothing if the registry has an
-     * export already, because two would record each duration twice.
+     * Updates {@code export} now and then regularly, until this object or the registry is closed. Does nothing if the
+     * registry has an export already, because two would record each duration twice.
      */
     void export(Object registry, Export export) {
         synchronized (this) {

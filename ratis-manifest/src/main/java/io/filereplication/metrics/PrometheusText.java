@@ -9,8 +9,8 @@ import java.util.Locale;
 import java.util.Map;
 
 /**
- * Writes metrics in the text format of Prometheus, version 0.0.4. Names begin with {@code file_replication_}, and names of
- * counters end with {@code _total}. Every line has the labels {@code node} and {@code group}.
+ * Writes metrics in the text format of Prometheus, version 0.0.4. Names begin with {@code file_replication_}, and names
+ * of counters end with {@code _total}. Every line has the labels {@code node} and {@code group}.
  */
 public final class PrometheusText {
     /** The content type of an HTTP response with this text. */

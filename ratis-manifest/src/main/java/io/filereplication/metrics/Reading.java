@@ -56,7 +56,9 @@ public record Reading(
         }
     }
 
-    /** The build of this node, the disk of its files, and its trash. Both sizes of the disk are 0 until they are known. */
+    /**
+     * The build of this node, the disk of its files, and its trash. Both sizes of the disk are 0 until they are known.
+     */
     public record Host(
             String version,
             long freeBytes,

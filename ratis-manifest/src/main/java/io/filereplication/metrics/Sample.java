@@ -7,8 +7,8 @@ import java.util.Map;
 import org.apache.ratis.protocol.RaftGroupMemberId;
 
 /**
- * The values of one group at one moment, by the names of the {@link Catalogue}. Prometheus's text and Micrometer's meters are both made
- * from it.
+ * The values of one group at one moment, by the names of the {@link Catalogue}. Prometheus's text and Micrometer's
+ * meters are both made from it.
  *
  * @param numbers for each counter and gauge, its numbers by label values
  */

@@ -14,8 +14,8 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
 
 /**
  * Metrics of the snapshots that are transferred as files. Groups with file replication report them with their other
- * metrics. For all other groups, an instance of this class registers them with Ratis, and
- * {@link NodeMetrics} exports them.
+ * metrics. For all other groups, an instance of this class registers them with Ratis, and {@link NodeMetrics} exports
+ * them.
  */
 public final class SnapshotMetrics implements AutoCloseable {
     /** The application name of all our metrics in Ratis's registries. */

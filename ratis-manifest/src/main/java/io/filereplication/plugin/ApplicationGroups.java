@@ -42,8 +42,8 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>Thread-safe. The lock is held while storage is opened or closed, so that a group which is removed and added again
- * keeps that order. Ratis calls the registry on the one thread that starts all groups, so no code waits for the start of
- * a group while it holds the lock.
+ * keeps that order. Ratis calls the registry on the one thread that starts all groups, so no code waits for the start
+ * of a group while it holds the lock.
  */
 final class ApplicationGroups implements StateMachine.Registry {
     private static final Logger LOG = LoggerFactory.getLogger(ApplicationGroups.class);

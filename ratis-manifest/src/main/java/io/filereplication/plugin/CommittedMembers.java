@@ -26,15 +26,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks the newest committed configuration of a group that is not joint. A leader sends nothing to a member that it has removed, so this
- * server's own configuration counts only while it follows a leader. Thread-safe.
+ * Tracks the newest committed configuration of a group that is not joint. A leader sends nothing to a member that it
+ * has removed, so this server's own configuration counts only while it follows a leader. Thread-safe.
  */
 final class CommittedMembers {
     private static final Logger LOG = LoggerFactory.getLogger(CommittedMembers.class);
     /** A longer election timeout replaces this limit, so that a follower with rare heartbeats sends no requests. */
     private static final long MAX_LEADER_SILENCE_MILLIS = 3_000;
 
-    /** A search for the leader opens a connection to each server, which takes the processor time that a starved group needs for its election. */
+    /**
+     * A search for the leader opens a connection to each server, which takes the processor time that a starved group
+     * needs for its election.
+     */
     private static final Backoff WITHOUT_LEADER = new Backoff(Duration.ofSeconds(1), Duration.ofSeconds(8));
 
     private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(3);
@@ -67,7 +70,10 @@ final class CommittedMembers {
         this.where = where;
     }
 
-    /** The members that were found last, and until then those of this server's configuration, or of another's if this server is new. Never blocks. */
+    /**
+     * The members that were found last, and until then those of this server's configuration, or of another's if this
+     * server is new. Never blocks.
+     */
     GroupMembers last() {
         Found last = found;
         GroupMembers known = last == null ? GroupMembers.of(own()) : last.members();
@@ -93,7 +99,10 @@ final class CommittedMembers {
         return served;
     }
 
-    /** Updates {@link #last}, without a request if possible, and less often while no leader is found. See {@link #request}. */
+    /**
+     * Updates {@link #last}, without a request if possible, and less often while no leader is found. See
+     * {@link #request}.
+     */
     void refresh(GroupMembers others) throws InterruptedException {
         RaftServer.Division served = lookUp();
         RaftConfiguration own = own();
@@ -121,7 +130,8 @@ final class CommittedMembers {
     }
 
     /**
-     * Requests the members from the group's leader. Returns nothing if no leader is found, or a change is under way. Blocks.
+     * Requests the members from the group's leader. Returns nothing if no leader is found, or a change is under way.
+     * Blocks.
      *
      * @param others servers that may know the leader, if the members that this server knows are gone
      */

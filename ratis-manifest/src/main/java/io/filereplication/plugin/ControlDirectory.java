@@ -21,14 +21,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The directory through which {@code fr} reaches a group of an embedded server. It has the control socket, and the file {@value
- * #DESCRIPTION}, from which {@code member recover} learns the directories of the stopped server.
+ * The directory through which {@code fr} reaches a group of an embedded server. It has the control socket, and the file
+ * {@value #DESCRIPTION}, from which {@code member recover} learns the directories of the stopped server.
  */
 final class ControlDirectory {
     private static final Logger LOG = LoggerFactory.getLogger(ControlDirectory.class);
     private static final String SOCKET = "control.socket";
     private static final String DESCRIPTION = "control.properties";
-    /** This class is above the plugin, and is loaded only for a program that uses it. A shading tool relocates the string too. */
+    /**
+     * This class is above the plugin, and is loaded only for a program that uses it. A shading tool relocates the
+     * string too.
+     */
     private static final String CONTROL_SERVER = "io.filereplication.node.command.ControlServer";
 
     private static final String MISSING_MODULE = "it needs the module jdk.net to check which user connects."
@@ -36,7 +39,10 @@ final class ControlDirectory {
 
     private ControlDirectory() {}
 
-    /** Returns the open socket, or nothing after a warning. {@code owner} is the id by which the application knows the group. */
+    /**
+     * Returns the open socket, or nothing after a warning. {@code owner} is the id by which the application knows the
+     * group.
+     */
     static Optional<AutoCloseable> open(
             Path directory, ReplicatedGroup group, GroupContext context, RaftGroupId owner) {
         Path socket = directory.toAbsolutePath().resolve(SOCKET);

@@ -20,9 +20,10 @@ import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * The settings of file replication, as keys of {@link RaftProperties}. As in Ratis, each setting has a key, a default, a getter
- * and a setter. The getter logs a value other than the default, and has the limits: it throws an {@link IllegalArgumentException} that names the key
- * if the value is unreadable or out of range. The plugin reads each setting once while it is built.
+ * The settings of file replication, as keys of {@link RaftProperties}. As in Ratis, each setting has a key, a default,
+ * a getter and a setter. The getter logs a value other than the default, and has the limits: it throws an
+ * {@link IllegalArgumentException} that names the key if the value is unreadable or out of range. The plugin reads each
+ * setting once while it is built.
  *
  * <p>The plugin also rejects values that contradict each other, and names both. These rules apply:
  *
@@ -30,8 +31,10 @@ import org.apache.ratis.util.TimeDuration;
  *   <li>{@code bandwidth.in.per-peer} is at most {@code bandwidth.in}.
  *   <li>{@code bandwidth.out.per-peer} is at most {@code bandwidth.out}.
  *   <li>Each bandwidth lets a chunk of 1 MiB through within {@code fetch.progress.timeout}.
- *   <li>If set, {@code fetch.connect.timeout} is at most the response timeout, and {@code fetch.response.timeout} at most the progress timeout.
- *   <li>Ratis's byte limits for the log's appender, its queue and pending writes are at least 64 KiB, so that a log entry of the manifest fits.
+ *   <li>If set, {@code fetch.connect.timeout} is at most the response timeout, and {@code fetch.response.timeout} at
+ *       most the progress timeout.
+ *   <li>Ratis's byte limits for the log's appender, its queue and pending writes are at least 64 KiB, so that a log
+ *       entry of the manifest fits.
  * </ul>
  */
 public interface FileReplicationConfigKeys {
@@ -53,8 +56,8 @@ public interface FileReplicationConfigKeys {
      * Calls {@link #applyRecommendedExceptSnapshots}, and also makes Ratis take snapshots of <em>all</em> state
      * machines of the server and purge their logs, even while a member is down. Keys that are set keep their values.
      *
-     * <p>A new or returning member then gets a snapshot instead of the log. If your state machine takes snapshots,
-     * your program needs all of the following. Ratis's example state machines lack the first two.
+     * <p>A new or returning member then gets a snapshot instead of the log. If your state machine takes snapshots, your
+     * program needs all of the following. Ratis's example state machines lack the first two.
      *
      * <ul>
      *   <li>{@code pause()} takes the state machine's life cycle to {@code PAUSED}. Otherwise Ratis closes your group
@@ -85,7 +88,10 @@ public interface FileReplicationConfigKeys {
         setBoolean(properties::setBoolean, INSECURE_NETWORK_KEY, value);
     }
 
-    /** The zone or data centre of this node. If all voters have a site, a relayed file enters each site once. The name has up to 64 ASCII letters, digits, '.', '_' and '-'. */
+    /**
+     * The zone or data centre of this node. If all voters have a site, a relayed file enters each site once. The name
+     * has up to 64 ASCII letters, digits, '.', '_' and '-'.
+     */
     String SITE_KEY = PREFIX + ".site";
 
     String SITE_DEFAULT = "";
@@ -99,8 +105,9 @@ public interface FileReplicationConfigKeys {
     }
 
     /**
-     * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are powers of 1,024. Any other
-     * text is an {@link IllegalArgumentException}. That includes {@code 1.500MB}, because its point could separate thousands.
+     * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are
+     * powers of 1,024. Any other text is an {@link IllegalArgumentException}. That includes {@code 1.500MB}, because
+     * its point could separate thousands.
      */
     static SizeInBytes parseSize(String text) {
         return EffectiveValue.parseSize(text);
@@ -110,8 +117,8 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".put";
 
         /**
-         * The maximum number of puts in progress for one group. Further puts are rejected. Each put keeps its bytes until
-         * its outcome is known.
+         * The maximum number of puts in progress for one group. Further puts are rejected. Each put keeps its bytes
+         * until its outcome is known.
          */
         String LIMIT_KEY = PREFIX + ".limit";
 
@@ -130,8 +137,8 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".pull";
 
         /**
-         * The number of workers for large files (over 1 MiB), and also for small files. Together, both kinds of files use at most one
-         * worker more than this number.
+         * The number of workers for large files (over 1 MiB), and also for small files. Together, both kinds of files
+         * use at most one worker more than this number.
          */
         String WORKERS_KEY = PREFIX + ".workers";
 
@@ -160,8 +167,9 @@ public interface FileReplicationConfigKeys {
         }
 
         /**
-         * The number of small files that may wait for a worker. The same limit applies to large files. In addition, 16 times as many files may wait for
-         * a retry, and 64 times as many new files for their relay. A catch-up scan finds the rest. From 1 to 1048576.
+         * The number of small files that may wait for a worker. The same limit applies to large files. In addition, 16
+         * times as many files may wait for a retry, and 64 times as many new files for their relay. A catch-up scan
+         * finds the rest. From 1 to 1048576.
          */
         String QUEUE_SIZE_KEY = PREFIX + ".queue.size";
 
@@ -175,7 +183,10 @@ public interface FileReplicationConfigKeys {
             setInt(properties::setInt, QUEUE_SIZE_KEY, value);
         }
 
-        /** The number of attempts after which a pull counts as failed. The pull is then retried with pauses of 30 s to 10 min. From 1 to 1000. */
+        /**
+         * The number of attempts after which a pull counts as failed. The pull is then retried with pauses of 30 s to
+         * 10 min. From 1 to 1000.
+         */
         String ATTEMPTS_KEY = PREFIX + ".attempts";
 
         int ATTEMPTS_DEFAULT = 3;
@@ -188,7 +199,9 @@ public interface FileReplicationConfigKeys {
             setInt(properties::setInt, ATTEMPTS_KEY, value);
         }
 
-        /** The pause after the first attempt. It doubles with each attempt, with jitter, up to 30 s. From 10ms to 30s. */
+        /**
+         * The pause after the first attempt. It doubles with each attempt, with jitter, up to 30 s. From 10ms to 30s.
+         */
         String INITIAL_BACKOFF_KEY = PREFIX + ".initial.backoff";
 
         TimeDuration INITIAL_BACKOFF_DEFAULT = TimeDuration.valueOf(500, TimeUnit.MILLISECONDS);
@@ -220,8 +233,9 @@ public interface FileReplicationConfigKeys {
         }
 
         /**
-         * Timeout for a peer's first response, including the time to connect. On a fast link, a fetch also fails if a connected peer is silent
-         * for a fifth of this time, but not before 3 s. From 2s to 10min, and at most the progress timeout.
+         * Timeout for a peer's first response, including the time to connect. On a fast link, a fetch also fails if a
+         * connected peer is silent for a fifth of this time, but not before 3 s. From 2s to 10min, and at most the
+         * progress timeout.
          */
         String RESPONSE_TIMEOUT_KEY = PREFIX + ".response.timeout";
 
@@ -235,7 +249,10 @@ public interface FileReplicationConfigKeys {
             setTimeDuration(properties::setTimeDuration, RESPONSE_TIMEOUT_KEY, value);
         }
 
-        /** A fetch fails after this time without new bytes, and a put stops waiting for a member that makes no progress. From 3s to 1h. */
+        /**
+         * A fetch fails after this time without new bytes, and a put stops waiting for a member that makes no progress.
+         * From 3s to 1h.
+         */
         String PROGRESS_TIMEOUT_KEY = PREFIX + ".progress.timeout";
 
         TimeDuration PROGRESS_TIMEOUT_DEFAULT = TimeDuration.valueOf(60, TimeUnit.SECONDS);
@@ -252,7 +269,10 @@ public interface FileReplicationConfigKeys {
     interface CatchUp {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".catch-up";
 
-        /** The time between catch-up scans, which compare the manifest with this node's files. A random jitter is applied. */
+        /**
+         * The time between catch-up scans, which compare the manifest with this node's files. A random jitter is
+         * applied.
+         */
         String INTERVAL_KEY = PREFIX + ".interval";
 
         TimeDuration INTERVAL_DEFAULT = TimeDuration.valueOf(10, TimeUnit.MINUTES);
@@ -265,7 +285,9 @@ public interface FileReplicationConfigKeys {
             setTimeDuration(properties::setTimeDuration, INTERVAL_KEY, value);
         }
 
-        /** A scan pauses while more than this fraction of the pull queue is in use. It must be above 0 and at most 1. */
+        /**
+         * A scan pauses while more than this fraction of the pull queue is in use. It must be above 0 and at most 1.
+         */
         String HIGH_WATER_KEY = PREFIX + ".high-water";
 
         double HIGH_WATER_DEFAULT = 0.8;
@@ -326,7 +348,10 @@ public interface FileReplicationConfigKeys {
             setTimeDuration(properties::setTimeDuration, TIME_KEY, value);
         }
 
-        /** The maximum size of the trash, such as 50GB. File sizes are rounded up to blocks of 4 KiB. The default is a tenth of the disk. */
+        /**
+         * The maximum size of the trash, such as 50GB. File sizes are rounded up to blocks of 4 KiB. The default is a
+         * tenth of the disk.
+         */
         String SIZE_KEY = PREFIX + ".size";
 
         OptionalLong SIZE_DEFAULT = OptionalLong.empty();
@@ -346,8 +371,9 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".serve";
 
         /**
-         * The maximum number of responses that this node sends at once, to all peers of all groups. One peer gets at most two thirds of them.
-         * The node has one thread for each response, the same number for rejections (at least 20), and 30 additional threads.
+         * The maximum number of responses that this node sends at once, to all peers of all groups. One peer gets at
+         * most two thirds of them. The node has one thread for each response, the same number for rejections (at least
+         * 20), and 30 additional threads.
          */
         String TRANSFERS_KEY = PREFIX + ".transfers";
 
@@ -363,7 +389,10 @@ public interface FileReplicationConfigKeys {
         }
     }
 
-    /** Bandwidth limits. To change them while the node runs, use {@link FileReplicationPlugin#limitIncoming} and {@code limitOutgoing}. */
+    /**
+     * Bandwidth limits. To change them while the node runs, use {@link FileReplicationPlugin#limitIncoming} and
+     * {@code limitOutgoing}.
+     */
     interface Bandwidth {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".bandwidth";
 
@@ -419,7 +448,10 @@ public interface FileReplicationConfigKeys {
             setSizeInBytes(properties::set, IN_PER_PEER_KEY, value);
         }
 
-        /** Reads a limit in bytes per second, which lets a chunk through before a fetch fails. An absent value means no limit. */
+        /**
+         * Reads a limit in bytes per second, which lets a chunk through before a fetch fails. An absent value means no
+         * limit.
+         */
         private static OptionalLong limit(RaftProperties properties, String key, Consumer<String> log) {
             TimeDuration timeout = properties.getTimeDuration(
                     Fetch.PROGRESS_TIMEOUT_KEY, Fetch.PROGRESS_TIMEOUT_DEFAULT, TimeUnit.SECONDS);

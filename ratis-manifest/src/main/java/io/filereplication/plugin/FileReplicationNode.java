@@ -51,8 +51,9 @@ import org.slf4j.LoggerFactory;
 /**
  * A complete node: a Ratis server with one group, and file replication in it.
  *
- * <p>{@link Builder#build()} checks all settings and opens the storage. {@link #start()} listens and begins to work. If either
- * fails, nothing stays running. Thread-safe: if two threads start or close the node at once, the second waits for the first.
+ * <p>{@link Builder#build()} checks all settings and opens the storage. {@link #start()} listens and begins to work. If
+ * either fails, nothing stays running. Thread-safe: if two threads start or close the node at once, the second waits
+ * for the first.
  */
 public final class FileReplicationNode implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(FileReplicationNode.class);
@@ -123,8 +124,8 @@ public final class FileReplicationNode implements AutoCloseable {
     }
 
     /**
-     * The reason why this node takes part in nothing, with the way out. Another start with the same settings does not help. Empty
-     * if the node takes part in the group, also after the group has added it, or has not decided yet.
+     * The reason why this node takes part in nothing, with the way out. Another start with the same settings does not
+     * help. Empty if the node takes part in the group, also after the group has added it, or has not decided yet.
      */
     public Optional<String> refusal() {
         return refused().map(Refusal::sentence);
@@ -134,8 +135,9 @@ public final class FileReplicationNode implements AutoCloseable {
      * Why a node takes part in nothing.
      *
      * @param sentence the reason, with the way out
-     * @param canJoin true if only the group does not know the node yet. Then the node can join: build it again without members in its
-     *     group, and with {@link Builder#setJoining}. False: the node has lost its log or a part of it, and needs a new id and an empty Raft directory
+     * @param canJoin true if only the group does not know the node yet. Then the node can join: build it again without
+     *     members in its group, and with {@link Builder#setJoining}. False: the node has lost its log or a part of it,
+     *     and needs a new id and an empty Raft directory
      * @param details the reason with its code and facts
      */
     public record Refusal(String sentence, boolean canJoin, Problem details) {
@@ -205,7 +207,10 @@ public final class FileReplicationNode implements AutoCloseable {
         return plugin.outgoing();
     }
 
-    /** The ids of the secrets that this node uses now, the primary first. A step of a rotation is complete on this node when the new ids appear here. */
+    /**
+     * The ids of the secrets that this node uses now, the primary first. A step of a rotation is complete on this node
+     * when the new ids appear here.
+     */
     public List<String> secretIds() {
         return plugin.secretIds();
     }
@@ -220,8 +225,9 @@ public final class FileReplicationNode implements AutoCloseable {
     }
 
     /**
-     * Stops serving and pulling, closes the storage, and stops the server. Idempotent, and safe before {@link #start()}. A
-     * callback of {@link FileEvents} may call this method, which neither interrupts callbacks nor waits for them.
+     * Stops serving and pulling, closes the storage, and stops the server. Idempotent, and safe before
+     * {@link #start()}. A callback of {@link FileEvents} may call this method, which neither interrupts callbacks nor
+     * waits for them.
      */
     @Override
     public void close() {
@@ -260,8 +266,8 @@ public final class FileReplicationNode implements AutoCloseable {
          * {@code dataStreamAddress} for files. The node also listens there, unless {@code raft.grpc.server.host} and
          * {@code .port}, or {@code raft.netty.dataStream.host} and {@code .port}, name other addresses.
          *
-         * <p>With the startup role {@code LISTENER}, the node joins as a listener: it gets every file, but does not vote or count as a
-         * holder. Give it a group without members. A member keeps its role until it is removed.
+         * <p>With the startup role {@code LISTENER}, the node joins as a listener: it gets every file, but does not
+         * vote or count as a holder. Give it a group without members. A member keeps its role until it is removed.
          */
         public Builder setPeer(RaftPeer self) {
             peer = Objects.requireNonNull(self, "peer");
@@ -269,8 +275,8 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Sets the group and its first members. A node that joins an existing group gets the group without peers. Add it with
-         * {@link MemberChange#add} when it runs, or use {@link #setJoining}.
+         * Sets the group and its first members. A node that joins an existing group gets the group without peers. Add
+         * it with {@link MemberChange#add} when it runs, or use {@link #setJoining}.
          */
         public Builder setGroup(RaftGroup members) {
             group = Objects.requireNonNull(members, "group");
@@ -278,17 +284,20 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Sets the addresses at which this node reaches the members. The default is the addresses in the given group. These
-         * addresses take precedence over those in the group's configuration, which date from the last change of members. The next
-         * change of members stores the new addresses. So if members have moved, start each node with the new addresses, and the
-         * group works again.
+         * Sets the addresses at which this node reaches the members. The default is the addresses in the given group.
+         * These addresses take precedence over those in the group's configuration, which date from the last change of
+         * members. The next change of members stores the new addresses. So if members have moved, start each node with
+         * the new addresses, and the group works again.
          */
         public Builder setAddresses(Collection<RaftPeer> members) {
             addresses = List.copyOf(members);
             return this;
         }
 
-        /** Sets the directory for the files. It is created if it does not exist, and must not be inside the Raft directory. */
+        /**
+         * Sets the directory for the files. It is created if it does not exist, and must not be inside the Raft
+         * directory.
+         */
         public Builder setStorageRoot(Path directory) {
             storageRoot = Objects.requireNonNull(directory, "storageRoot");
             return this;
@@ -307,9 +316,10 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Protects both ports with mutual TLS from the secret, as {@link FileReplicationPlugin.Builder#tlsFromSecret} describes. A node that
-         * listens beyond loopback does so without this call, unless it has a {@code TlsConf} or {@code file.replication.insecure.network}.
-         * Your own {@code RaftClient} needs {@link FileReplicationPlugin#tlsParameters}.
+         * Protects both ports with mutual TLS from the secret, as {@link FileReplicationPlugin.Builder#tlsFromSecret}
+         * describes. A node that listens beyond loopback does so without this call, unless it has a {@code TlsConf} or
+         * {@code file.replication.insecure.network}. Your own {@code RaftClient} needs
+         * {@link FileReplicationPlugin#tlsParameters}.
          */
         public Builder tlsFromSecret() {
             hasSecretTls = true;
@@ -328,7 +338,10 @@ public final class FileReplicationNode implements AutoCloseable {
             return this;
         }
 
-        /** Sets objects for Ratis, such as a {@code TlsConf}. The node does not change them, so several nodes can share them. */
+        /**
+         * Sets objects for Ratis, such as a {@code TlsConf}. The node does not change them, so several nodes can share
+         * them.
+         */
         public Builder setParameters(@Nullable Parameters objects) {
             parameters = Objects.requireNonNullElseGet(objects, Parameters::new);
             return this;
@@ -437,12 +450,12 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Makes this stopped node the only member of its group, after the quorum was lost for good. The group keeps the manifest of this node
-         * under a new history, so former members can join only without their logs. Changes that this node never received are lost. Recover one
-         * member only, then {@link #build()} it with the same settings.
+         * Makes this stopped node the only member of its group, after the quorum was lost for good. The group keeps the
+         * manifest of this node under a new history, so former members can join only without their logs. Changes that
+         * this node never received are lost. Recover one member only, then {@link #build()} it with the same settings.
          *
-         * <p>Needs the peer, the group and both directories, and opens no port. Durable on return. After a crash, the node starts with either
-         * the old or the new log. The old log is moved aside, not deleted.
+         * <p>Needs the peer, the group and both directories, and opens no port. Durable on return. After a crash, the
+         * node starts with either the old or the new log. The old log is moved aside, not deleted.
          *
          * <p>To recover a file group of your own server, create a builder only for this call. Give it {@link #setPeer},
          * {@link #setGroup} with the file group's id, {@link #setStorageRoot}, {@link #setRaftDirectory} with the

@@ -65,7 +65,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * File replication inside a Ratis server that the application builds itself. {@link FileReplicationServer} does all of this for you:
+ * File replication inside a Ratis server that the application builds itself. {@link FileReplicationServer} does all of
+ * this for you:
  *
  * <pre>{@code
  * FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
@@ -82,10 +83,11 @@ import org.slf4j.LoggerFactory;
  * FileReplication files = plugin.group(ownGroupId).files();
  * }</pre>
  *
- * <p>Build the plugin before the server. Building checks every setting, opens each group's storage, and adds the file server to
- * the parameters. It also switches off the settings with which the Raft log is not durable, and sets those of {@link Builder#shipSnapshots} and of
- * {@linkplain Builder#setParameters TLS}. Later changes to the properties have no effect on the
- * plugin. Close the plugin before the server, so that a leader can transfer its leadership. The other order is safe too.
+ * <p>Build the plugin before the server. Building checks every setting, opens each group's storage, and adds the file
+ * server to the parameters. It also switches off the settings with which the Raft log is not durable, and sets those of
+ * {@link Builder#shipSnapshots} and of {@linkplain Builder#setParameters TLS}. Later changes to the properties have no
+ * effect on the plugin. Close the plugin before the server, so that a leader can transfer its leadership. The other
+ * order is safe too.
  *
  * <p>Thread-safe.
  */
@@ -127,8 +129,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Returns the parameters for a {@code RaftClient} of servers that use {@link Builder#tlsFromSecret}. The client follows changes of a
-     * secrets file when it connects. In the server's own process, the plugin's parameters work too.
+     * Returns the parameters for a {@code RaftClient} of servers that use {@link Builder#tlsFromSecret}. The client
+     * follows changes of a secrets file when it connects. In the server's own process, the plugin's parameters work
+     * too.
      *
      * @param clusterName as in {@link Builder#setClusterName}; empty by default
      */
@@ -144,7 +147,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * Returns the state machines for the groups of this plugin. {@code others} provides those of all other groups, and
      * of groups whose manifest is inside a state machine of the application. It may return null for a group that it
      * does not have. The server rejects such a group. If it finds one on its disk while it starts, it logs an error and
-     * does not serve that group. The same applies to a stored file group that was not added: {@code others} never gets its id.
+     * does not serve that group. The same applies to a stored file group that was not added: {@code others} never gets
+     * its id.
      *
      * <p>After {@link Builder#shipSnapshots}, the server's {@code getDivision(id).getStateMachine()} returns an object
      * of this plugin. {@link #unwrap} returns your own.
@@ -192,16 +196,18 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Lets the plugin transfer the state of a database that has no snapshot files until a member needs them, and that installs them
-     * itself. The state machine is not wrapped: give it to the server as it is, and call this method at the end of its
-     * {@code initialize}, when {@code getLatestSnapshot()} is right. {@link OnDemandSnapshots} lists the other calls.
+     * Lets the plugin transfer the state of a database that has no snapshot files until a member needs them, and that
+     * installs them itself. The state machine is not wrapped: give it to the server as it is, and call this method at
+     * the end of its {@code initialize}, when {@code getLatestSnapshot()} is right. {@link OnDemandSnapshots} lists the
+     * other calls.
      *
-     * <p>Needs {@link Builder#shipSnapshots}. Blocks while it opens a directory below the group's Raft directory, and cleans up after an
-     * interrupted installation.
+     * <p>Needs {@link Builder#shipSnapshots}. Blocks while it opens a directory below the group's Raft directory, and
+     * cleans up after an interrupted installation.
      *
      * @param server the first argument of {@code initialize}; {@code group} and {@code storage} are the others
-     * @throws IllegalStateException without {@code shipSnapshots()}, if the plugin has wrapped the state machine, if the state
-     *     machine lacks {@code notifyInstallSnapshotFromLeader} or {@code pause}, or if the group's snapshots are open already
+     * @throws IllegalStateException without {@code shipSnapshots()}, if the plugin has wrapped the state machine, if
+     *     the state machine lacks {@code notifyInstallSnapshotFromLeader} or {@code pause}, or if the group's snapshots
+     *     are open already
      * @throws IOException if the directory cannot be opened
      */
     public OnDemandSnapshots openSnapshots(
@@ -226,8 +232,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * The snapshot that this node fetches from other members at the moment, and how far it is. Empty if the group needs none, or if the
-     * plugin does not transfer its snapshots.
+     * The snapshot that this node fetches from other members at the moment, and how far it is. Empty if the group needs
+     * none, or if the plugin does not transfer its snapshots.
      */
     public Optional<SnapshotDownload.Progress> snapshotDownload(RaftGroupId group) {
         GroupTransfer state = shipping.state(group);
@@ -244,8 +250,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Returns the state machines for the groups of this plugin, and none for other groups. The server does not start if it finds the
-     * group of another state machine on its disk.
+     * Returns the state machines for the groups of this plugin, and none for other groups. The server does not start if
+     * it finds the group of another state machine on its disk.
      */
     @SuppressWarnings("NullAway") // Ratis's interface is not annotated.
     public StateMachine.Registry registry() {
@@ -256,9 +262,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Adds a group to a running server. Call this before you tell the server to serve the group ({@code
-     * GroupManagementApi.add}), because the server then gets the state machine from the registry. Serving and pulling
-     * begin when the server has loaded the group.
+     * Adds a group to a running server. Call this before you tell the server to serve the group
+     * ({@code GroupManagementApi.add}), because the server then gets the state machine from the registry. Serving and
+     * pulling begin when the server has loaded the group.
      *
      * <p>When the server removes the group, serving and pulling end, requests of peers are rejected, and the group's
      * storage is closed. Its files stay on disk.
@@ -269,7 +275,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
      * no directory. At later starts, call {@link Builder#addGroup} instead, because the server finds the group on its
      * disk.
      *
-     * @throws IllegalArgumentException if the group already exists, another state machine has written its Raft directory, or a setting is invalid
+     * @throws IllegalArgumentException if the group already exists, another state machine has written its Raft
+     *     directory, or a setting is invalid
      * @throws IllegalStateException if the plugin is closed
      * @throws StorageException if the storage root cannot store files safely
      */
@@ -278,8 +285,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Ends file replication of a group, and waits until its storage is closed. Does nothing if the group is unknown. Only needed
-     * for a group that the server was never told to serve: a group that the server removes ends by itself.
+     * Ends file replication of a group, and waits until its storage is closed. Does nothing if the group is unknown.
+     * Only needed for a group that the server was never told to serve: a group that the server removes ends by itself.
      *
      * <p>The exception is a state machine that contains the manifest. After its {@code notifyGroupRemove}, call this
      * method on a thread of your own.
@@ -289,18 +296,18 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Starts serving and pulling in each group as soon as the server serves it. {@code server} must be built with this plugin's
-     * registry and parameters, and may be started before or after this call. Logs a warning if the server listens beyond loopback
-     * without mutual TLS. Idempotent.
+     * Starts serving and pulling in each group as soon as the server serves it. {@code server} must be built with this
+     * plugin's registry and parameters, and may be started before or after this call. Logs a warning if the server
+     * listens beyond loopback without mutual TLS. Idempotent.
      *
-     * <p>Checks that the server has this plugin's id, registry, parameters and properties, that it listens at its data stream address,
-     * and that the named addresses of the other members are valid. Each message names the line to add.
+     * <p>Checks that the server has this plugin's id, registry, parameters and properties, that it listens at its data
+     * stream address, and that the named addresses of the other members are valid. Each message names the line to add.
      *
      * <p>The logger {@code SetupCheck} reports the mistakes that do not fail the start. These include a missing
      * registry for a group that is already on the disk, and mistakes in groups that are added later.
      *
-     * @throws IllegalArgumentException if a mistake prevents all transfers of a group that starts with the plugin for the first time.
-     *     For a group that has run before or has only one member, the mistake is logged as an error
+     * @throws IllegalArgumentException if a mistake prevents all transfers of a group that starts with the plugin for
+     *     the first time. For a group that has run before or has only one member, the mistake is logged as an error
      * @throws IllegalStateException after {@link #close()}, or if the plugin was started with another server
      */
     public void start(RaftServer server) {
@@ -312,8 +319,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Returns everything about one file group: the one with this id, or the one {@linkplain Builder#addGroupBeside beside} your group with
-     * this id.
+     * Returns everything about one file group: the one with this id, or the one {@linkplain Builder#addGroupBeside
+     * beside} your group with this id.
      *
      * @throws IllegalArgumentException if this plugin has no such group
      */
@@ -332,8 +339,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * Limits the file bytes per second that this node receives, over all groups. Applies at once, also to running transfers, until
-     * the next call or a restart. Never blocks.
+     * Limits the file bytes per second that this node receives, over all groups. Applies at once, also to running
+     * transfers, until the next call or a restart. Never blocks.
      *
      * @param all from all peers together; empty: unlimited
      * @param eachPeer from each peer; empty: unlimited
@@ -349,9 +356,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
     }
 
     /**
-     * The metrics of all groups in Prometheus's text format 0.0.4. A group that has shipped snapshots and no files has only
-     * the metrics of its snapshots. They are also in Ratis's registries, and {@link FileReplicationMetrics} brings them to Micrometer.
-     * Never blocks.
+     * The metrics of all groups in Prometheus's text format 0.0.4. A group that has shipped snapshots and no files has
+     * only the metrics of its snapshots. They are also in Ratis's registries, and {@link FileReplicationMetrics} brings
+     * them to Micrometer. Never blocks.
      */
     public String prometheusMetrics() {
         return metrics().prometheusText();
@@ -383,7 +390,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
         return shared.outgoing;
     }
 
-    /** The ids of the secrets that this node uses now, the primary first. A step of a rotation is complete on this node when the new ids appear here. */
+    /**
+     * The ids of the secrets that this node uses now, the primary first. A step of a rotation is complete on this node
+     * when the new ids appear here.
+     */
     public List<String> secretIds() {
         return shared.secrets.ids();
     }
@@ -426,12 +436,14 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * Protects all ports of the server with mutual TLS, with keys that are derived from the secrets and the cluster name. Needs no
-         * certificates, and follows a rotation of the secrets: when a secret is removed, its connections end.
+         * Protects all ports of the server with mutual TLS, with keys that are derived from the secrets and the cluster
+         * name. Needs no certificates, and follows a rotation of the secrets: when a secret is removed, its connections
+         * end.
          *
-         * <p>{@link #build()} adds the settings to the parameters, which must have no {@code TlsConf}. All members must make this call, or
-         * none. Each {@code RaftClient} of the server, for any group, then needs the same parameters or those of {@link #tlsParameters}.
-         * Registers a security provider in the last place, which changes no default of the process.
+         * <p>{@link #build()} adds the settings to the parameters, which must have no {@code TlsConf}. All members must
+         * make this call, or none. Each {@code RaftClient} of the server, for any group, then needs the same parameters
+         * or those of {@link #tlsParameters}. Registers a security provider in the last place, which changes no default
+         * of the process.
          *
          * <p>Ratis's shell cannot use these keys, so change the members with such a client.
          */
@@ -447,15 +459,16 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * The properties that the server is built with. {@link #build()} switches off {@code raft.server.log.async-flush.enabled},
-         * {@code .unsafe-flush.enabled} and {@code .use.memory} there, because a power loss could take acknowledged changes. It copies
-         * the others. Two defaults of Ratis must be changed:
+         * The properties that the server is built with. {@link #build()} switches off
+         * {@code raft.server.log.async-flush.enabled}, {@code .unsafe-flush.enabled} and {@code .use.memory} there,
+         * because a power loss could take acknowledged changes. It copies the others. Two defaults of Ratis must be
+         * changed:
          *
          * <ul>
-         *   <li>{@code RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY)}, because files travel over
-         *       the data stream
-         *   <li>{@code RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false)}, because otherwise a follower
-         *       of Ratis 3.3.0 may confirm log entries that it does not have
+         *   <li>{@code RaftConfigKeys.DataStream.setType(properties, SupportedDataStreamType.NETTY)}, because files
+         *       travel over the data stream
+         *   <li>{@code RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false)}, because otherwise a
+         *       follower of Ratis 3.3.0 may confirm log entries that it does not have
          * </ul>
          */
         public Builder setProperties(RaftProperties same) {
@@ -464,12 +477,11 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * The parameters that the server is built with. {@link #build()} adds the members' addresses, and sets
-         * two parameters of Ratis: {@link
-         * RaftServerConfigKeys.DataStream#SERVER_API_RESOLVER_PARAMETER}, because Ratis finds the file server there,
-         * and {@link GrpcConfigKeys.Server#SERVICES_CUSTOMIZER_PARAMETER}, to work around errors of Ratis 3.3.0.
-         * Objects that are already set there keep working. If Ratis's native TLS library cannot be loaded, a {@code GrpcTlsConfig}
-         * without a provider is replaced by a copy that uses Java's.
+         * The parameters that the server is built with. {@link #build()} adds the members' addresses, and sets two
+         * parameters of Ratis: {@link RaftServerConfigKeys.DataStream#SERVER_API_RESOLVER_PARAMETER}, because Ratis
+         * finds the file server there, and {@link GrpcConfigKeys.Server#SERVICES_CUSTOMIZER_PARAMETER}, to work around
+         * errors of Ratis 3.3.0. Objects that are already set there keep working. If Ratis's native TLS library cannot
+         * be loaded, a {@code GrpcTlsConfig} without a provider is replaced by a copy that uses Java's.
          */
         public Builder setParameters(Parameters same) {
             parameters = Objects.requireNonNull(same, "parameters");
@@ -477,12 +489,13 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * The data stream addresses of the members, for all groups. Only the id and the data stream address of each peer are used. They
-         * take precedence over all other addresses. By default, the plugin uses a group's Raft configuration, and for a member that has
-         * no address there, the {@code RaftGroup} that was passed to the server. If that has none either, the member itself tells its address.
+         * The data stream addresses of the members, for all groups. Only the id and the data stream address of each
+         * peer are used. They take precedence over all other addresses. By default, the plugin uses a group's Raft
+         * configuration, and for a member that has no address there, the {@code RaftGroup} that was passed to the
+         * server. If that has none either, the member itself tells its address.
          *
-         * <p>Needed for a port that is forwarded, and for members with release 0.4.0 or older that have no address in the configuration. Also
-         * corrects a wrong address, which {@code setConfiguration} cannot.
+         * <p>Needed for a port that is forwarded, and for members with release 0.4.0 or older that have no address in
+         * the configuration. Also corrects a wrong address, which {@code setConfiguration} cannot.
          *
          * @throws IllegalArgumentException if a peer has no data stream address, or an invalid one
          */
@@ -499,16 +512,19 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * Gives a group of the application files, in a second Raft group with the same members. {@code own} has the id of the
-         * application's group, whose state machine, log and snapshots stay as they are. {@link FileReplicationPlugin#group} accepts that id,
-         * and {@link ReplicatedGroup#id} is the id of the file group, which is the same on all members.
+         * Gives a group of the application files, in a second Raft group with the same members. {@code own} has the id
+         * of the application's group, whose state machine, log and snapshots stay as they are.
+         * {@link FileReplicationPlugin#group} accepts that id, and {@link ReplicatedGroup#id} is the id of the file
+         * group, which is the same on all members.
          *
-         * <p>Make this call at every start, on every member. The server needs {@link FileReplicationPlugin#registry(StateMachine.Registry)}.
-         * The file group begins in the background, when the application's group has a leader, and each of its voters has replied, with or
-         * without the plugin. From then on it needs a majority, like any group. {@link ReplicatedGroup#raftProblem} tells what it waits for.
+         * <p>Make this call at every start, on every member. The server needs
+         * {@link FileReplicationPlugin#registry(StateMachine.Registry)}. The file group begins in the background, when
+         * the application's group has a leader, and each of its voters has replied, with or without the plugin. From
+         * then on it needs a majority, like any group. {@link ReplicatedGroup#raftProblem} tells what it waits for.
          *
-         * <p>For later changes of members, call {@link #followMembers}. Otherwise call {@link MemberChange#add} after you have added a member
-         * to your group, and {@link MemberChange#remove} before you stop one for good. Each member reports a difference in its status.
+         * <p>For later changes of members, call {@link #followMembers}. Otherwise call {@link MemberChange#add} after
+         * you have added a member to your group, and {@link MemberChange#remove} before you stop one for good. Each
+         * member reports a difference in its status.
          *
          * <p>A voter counts for that majority only after it has received the log. If only two of three voters have the
          * log and one of them loses its disk, no leader is elected, and the files need a recovery.
@@ -525,8 +541,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * Lets each file group of {@link #addGroupBeside} follow the voters and listeners of your group, with the safe steps of {@link
-         * MemberChange}. Make this call on every member. Keep a removed server running until {@link ReplicatedGroup#awaitRemoved} returns.
+         * Lets each file group of {@link #addGroupBeside} follow the voters and listeners of your group, with the safe
+         * steps of {@link MemberChange}. Make this call on every member. Keep a removed server running until
+         * {@link ReplicatedGroup#awaitRemoved} returns.
          *
          * <p>The leader of the file group makes one change at a time, and adds voters before it removes any. It also
          * undoes a forced change that contradicts your group. A leader that lacks this call makes no changes.
@@ -537,8 +554,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         /**
-         * Adds a group that has only files, and the plugin's state machine. For the id of your own group, use {@link #addGroupBeside} or
-         * {@link GroupSettings#withManifest}.
+         * Adds a group that has only files, and the plugin's state machine. For the id of your own group, use
+         * {@link #addGroupBeside} or {@link GroupSettings#withManifest}.
          *
          * <p>If you pass the id of your own group, {@link #build()} fails before it writes anything. On a new member or
          * in a new group, the plugin notices this mistake only at your first log entry, and stops or rejects the entry.
@@ -559,9 +576,10 @@ public final class FileReplicationPlugin implements AutoCloseable {
          * <p>{@link #build()} then switches off {@code raft.server.log.appender.install.snapshot.enabled}. All members
          * must ship snapshots, or none: members with different settings reject each other's snapshots until they agree.
          *
-         * <p>If the application switches that setting off itself, each state machine that implements {@code
-         * notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning. The file groups of
-         * such an application do not need this call: the plugin always ships their snapshots if the setting is off.
+         * <p>If the application switches that setting off itself, each state machine that implements
+         * {@code notifyInstallSnapshotFromLeader} keeps its own transfer, and the plugin logs a warning. The file
+         * groups of such an application do not need this call: the plugin always ships their snapshots if the setting
+         * is off.
          *
          * <p><b>Files:</b> the plugin looks for a relative path in the snapshot directory, and in a subdirectory that
          * is named after the term and the index, such as {@code 3_120}. If both have the files, it logs this and does
@@ -594,8 +612,8 @@ public final class FileReplicationPlugin implements AutoCloseable {
         /**
          * Checks all settings, opens the storage of each group, and installs the file server.
          *
-         * @throws IllegalArgumentException if a part is missing, a setting is invalid, or another state machine has written the Raft
-         *     directory of a file group. Nothing in that directory is changed
+         * @throws IllegalArgumentException if a part is missing, a setting is invalid, or another state machine has
+         *     written the Raft directory of a file group. Nothing in that directory is changed
          * @throws StorageException if a storage root cannot store files safely
          */
         public FileReplicationPlugin build() throws StorageException {

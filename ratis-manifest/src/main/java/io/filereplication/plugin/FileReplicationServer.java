@@ -72,8 +72,8 @@ public final class FileReplicationServer implements AutoCloseable {
     }
 
     /**
-     * Everything about the files beside one of the application's groups: readiness, status, statistics. Call this method
-     * again after this server has left the group and joined it again, because the earlier object may be closed.
+     * Everything about the files beside one of the application's groups: readiness, status, statistics. Call this
+     * method again after this server has left the group and joined it again, because the earlier object may be closed.
      *
      * @throws IllegalArgumentException if the server has no such group, and no longer serves its files
      */
@@ -86,16 +86,16 @@ public final class FileReplicationServer implements AutoCloseable {
      * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. Does
      * nothing if the group has no files here. After a failure or a crash, repeat the call.
      *
-     * <p>Waits until the files have moved to the group's present members, or all last known members reply that they lack
-     * the group and its directory. To use the id of a deleted group for a new one, first make this call on all its
+     * <p>Waits until the files have moved to the group's present members, or all last known members reply that they
+     * lack the group and its directory. To use the id of a deleted group for a new one, first make this call on all its
      * former members.
      *
      * <p>This server cannot trace a group that has left a server with release 0.6.0 or older, or whose manifest is
      * inside your state machine. If such a group has moved, first check that its present members have all files.
      *
      * @param timeout limits the wait, but neither the requests of one attempt nor the deletion
-     * @throws MemberChangeException of the kind {@code INVALID} if the server still has your group or its directory, and
-     *     of the kind {@code TIMED_OUT} if the files may still need this server. Nothing was deleted
+     * @throws MemberChangeException of the kind {@code INVALID} if the server still has your group or its directory,
+     *     and of the kind {@code TIMED_OUT} if the files may still need this server. Nothing was deleted
      * @throws IOException if the storage root contains the secret or another group, or a file cannot be deleted
      * @throws IllegalStateException before {@link #start()} or after {@link #close()}
      */
@@ -112,8 +112,8 @@ public final class FileReplicationServer implements AutoCloseable {
 
     /**
      * Returns this server for code that expects a {@link RaftServer}. Its {@code start} and {@code close} are those of
-     * this object. {@code getGroupIds}, {@code getGroups} and {@code getGroupList} show only the groups that have a state
-     * machine of the application. All other calls go to {@link #server()}. Always returns the same object.
+     * this object. {@code getGroupIds}, {@code getGroups} and {@code getGroupList} show only the groups that have a
+     * state machine of the application. All other calls go to {@link #server()}. Always returns the same object.
      *
      * <p>Ratis itself passes {@link #server()} to state machines, and lists the file groups to remote clients.
      */
@@ -127,7 +127,8 @@ public final class FileReplicationServer implements AutoCloseable {
     }
 
     /**
-     * Hands over each file group that this server leads, stops the replication, and closes the Ratis server. Idempotent.
+     * Hands over each file group that this server leads, stops the replication, and closes the Ratis server.
+     * Idempotent.
      *
      * <p>Like Ratis, this method waits until the application's state machines have written their last snapshots and are
      * closed. It waits at most 30 s longer for the rest of the server. The wait for the state machines also ends after
@@ -144,8 +145,8 @@ public final class FileReplicationServer implements AutoCloseable {
     }
 
     /**
-     * Has the methods of {@link RaftServer.Builder}, and {@link #setFiles}. As in Ratis, null leaves an argument of those
-     * methods unset. Not thread-safe.
+     * Has the methods of {@link RaftServer.Builder}, and {@link #setFiles}. As in Ratis, null leaves an argument of
+     * those methods unset. Not thread-safe.
      */
     public static final class Builder {
         private final RaftServer.Builder server = RaftServer.newBuilder().setOption(StartupOption.RECOVER);
@@ -181,22 +182,29 @@ public final class FileReplicationServer implements AutoCloseable {
             return this;
         }
 
-        /** The state machine of the group in {@link #setGroup}. Without such a group, it is for the group that is added later. */
+        /**
+         * The state machine of the group in {@link #setGroup}. Without such a group, it is for the group that is added
+         * later.
+         */
         public Builder setStateMachine(@Nullable StateMachine own) {
             stateMachine = own;
             registry = null;
             return this;
         }
 
-        /** The state machines of several groups. The registry never gets the id of a file group, and may return null to reject a group. */
+        /**
+         * The state machines of several groups. The registry never gets the id of a file group, and may return null to
+         * reject a group.
+         */
         public Builder setStateMachineRegistry(StateMachine.@Nullable Registry own) {
             registry = own;
             return this;
         }
 
         /**
-         * The option for the application's group. The default is {@code RECOVER}, which also creates the group if the server has one storage
-         * directory. With several, pass {@code FORMAT} at the first start only: a group that is missing may be on a disk that is not mounted.
+         * The option for the application's group. The default is {@code RECOVER}, which also creates the group if the
+         * server has one storage directory. With several, pass {@code FORMAT} at the first start only: a group that is
+         * missing may be on a disk that is not mounted.
          */
         public Builder setOption(@Nullable StartupOption startup) {
             server.setOption(Objects.requireNonNullElse(startup, StartupOption.RECOVER));
@@ -209,7 +217,10 @@ public final class FileReplicationServer implements AutoCloseable {
             return this;
         }
 
-        /** The settings of Ratis and of {@link FileReplicationConfigKeys}. Required. The server gets a copy, with the settings that files need. */
+        /**
+         * The settings of Ratis and of {@link FileReplicationConfigKeys}. Required. The server gets a copy, with the
+         * settings that files need.
+         */
         public Builder setProperties(@Nullable RaftProperties settings) {
             properties = settings;
             return this;
@@ -246,8 +257,8 @@ public final class FileReplicationServer implements AutoCloseable {
         }
 
         /**
-         * By default, the files {@linkplain FileReplicationPlugin.Builder#followMembers follow the members} of the application's group. With
-         * false, the application calls {@link ReplicatedGroup#changeMembers} itself.
+         * By default, the files {@linkplain FileReplicationPlugin.Builder#followMembers follow the members} of the
+         * application's group. With false, the application calls {@link ReplicatedGroup#changeMembers} itself.
          */
         public Builder followMembers(boolean follows) {
             followsMembers = follows;
@@ -255,8 +266,9 @@ public final class FileReplicationServer implements AutoCloseable {
         }
 
         /**
-         * Sets options of the plugin: {@code configurePlugin(plugin -> plugin.shipSnapshots().tlsFromSecret())}. {@code setSecrets}
-         * replaces the file {@code secret}. The id, the properties and the parameters come from this builder. Calls add up.
+         * Sets options of the plugin: {@code configurePlugin(plugin -> plugin.shipSnapshots().tlsFromSecret())}.
+         * {@code setSecrets} replaces the file {@code secret}. The id, the properties and the parameters come from this
+         * builder. Calls add up.
          */
         public Builder configurePlugin(Consumer<FileReplicationPlugin.Builder> options) {
             pluginOptions = pluginOptions.andThen(options);
@@ -264,8 +276,9 @@ public final class FileReplicationServer implements AutoCloseable {
         }
 
         /**
-         * Changes the default settings of each group's files: {@code configureGroups(settings -> settings.withEvents(listener))}. The
-         * function gets the id of the application's group, after the registry has made its state machine. Calls add up.
+         * Changes the default settings of each group's files: {@code configureGroups(settings ->
+         * settings.withEvents(listener))}. The function gets the id of the application's group, after the registry has
+         * made its state machine. Calls add up.
          *
          * <p>The function also gets the id of a removed group whose files the server must serve or delete. If it throws
          * then, the server uses the group's last storage root, and the defaults for all other settings.
@@ -276,7 +289,8 @@ public final class FileReplicationServer implements AutoCloseable {
         }
 
         /**
-         * Checks the settings, opens the storage and the control sockets, and builds the Ratis server, which binds the data port.
+         * Checks the settings, opens the storage and the control sockets, and builds the Ratis server, which binds the
+         * data port.
          *
          * @throws IllegalArgumentException if a part is missing or a setting is invalid; the message names it
          * @throws IOException if the secret or the storage cannot be used

@@ -57,16 +57,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Adds the file group beside a group of the application to the server. Once the file group has a log, the server finds it on the disk at
- * each start, and this class has nothing to do.
+ * Adds the file group beside a group of the application to the server. Once the file group has a log, the server finds
+ * it on the disk at each start, and this class has nothing to do.
  *
- * <p>Until then, this node polls the voters of the application's group, and {@link #decide} chooses the initial members. A silent voter
- * may have the only log of the file group, so a bootstrap awaits it without a timeout. A node that knows of such a log neither campaigns nor
- * votes while its own log is empty, because it may have lost its disk.
+ * <p>Until then, this node polls the voters of the application's group, and {@link #decide} chooses the initial
+ * members. A silent voter may have the only log of the file group, so a bootstrap awaits it without a timeout. A node
+ * that knows of such a log neither campaigns nor votes while its own log is empty, because it may have lost its disk.
  *
- * <p>A server that first started without peers has joined a running application, whose files may be on former members only. So it begins no
- * bootstrap, and waits until the file group invites it. So does a new server if at least half of its initial voters have left.
- * The wait also ends if all servers that the application's group ever had reply that they have no log of the files.
+ * <p>A server that first started without peers has joined a running application, whose files may be on former members
+ * only. So it begins no bootstrap, and waits until the file group invites it. So does a new server if at least half of
+ * its initial voters have left. The wait also ends if all servers that the application's group ever had reply that they
+ * have no log of the files.
  *
  * <p>Thread-safe. One worker polls. Other threads only read or set single fields.
  */
@@ -81,7 +82,10 @@ final class GroupBeside {
     private static final long FIRST_CHANGE_INDEX = 2;
 
     private static final String CONFIGURATION = "current/raft-meta.conf";
-    /** In the group's Raft directory: this node has seen a member with committed entries, which may be gone by its next start. */
+    /**
+     * In the group's Raft directory: this node has seen a member with committed entries, which may be gone by its next
+     * start.
+     */
     private static final String ESTABLISHED = "established";
 
     /** Beside the group's Raft directory: the server may have joined a running application. */
@@ -134,7 +138,9 @@ final class GroupBeside {
         /** The voter has initial members, but knows no committed entry, and has no change in its log. */
         record Bootstrapping(List<RaftPeer> members) implements Reply {}
 
-        /** The voter has entries that are or may be committed. {@code members} is empty if only a marker tells of it. */
+        /**
+         * The voter has entries that are or may be committed. {@code members} is empty if only a marker tells of it.
+         */
         record Established(List<RaftPeer> members) implements Reply {}
 
         record Silent(String reason) implements Reply {}
@@ -150,7 +156,10 @@ final class GroupBeside {
         record Wait(String reason) implements Decision {}
     }
 
-    /** Call this before the server has the application's group. {@code where} returns a peer with the addresses that this node uses for it. */
+    /**
+     * Call this before the server has the application's group. {@code where} returns a peer with the addresses that
+     * this node uses for it.
+     */
     GroupBeside(
             RaftGroupId ofApplication, GroupContext context, UnaryOperator<RaftPeer> where, BooleanSupplier wasServed)
             throws StorageException {
@@ -202,7 +211,10 @@ final class GroupBeside {
                 .toList();
     }
 
-    /** Deletes the marker if the application's group has its first start with peers. Call this before a check can reject that start. */
+    /**
+     * Deletes the marker if the application's group has its first start with peers. Call this before a check can reject
+     * that start.
+     */
     void checkInitialPeers(RaftServer server) {
         RaftServer.Division own = isFirstStart ? LocalServer.division(server, ofApplication) : null;
         if (own == null) {
@@ -219,15 +231,19 @@ final class GroupBeside {
         isFirstStart = false;
     }
 
-    /** The id of the file group beside {@code ofApplication}. Stored directories have this name, so the function must never change. */
+    /**
+     * The id of the file group beside {@code ofApplication}. Stored directories have this name, so the function must
+     * never change.
+     */
     static RaftGroupId idOf(RaftGroupId ofApplication) {
         return RaftGroupId.valueOf(UUID.nameUUIDFromBytes(
                 ("files beside " + ofApplication.getUuid()).getBytes(StandardCharsets.US_ASCII)));
     }
 
     /**
-     * Renames the group's Raft directory if it has no log entry yet. Ratis would start such a group without members, and it could never
-     * elect a leader. The directory may have a vote, so it must not be deleted. Call this before the server is built.
+     * Renames the group's Raft directory if it has no log entry yet. Ratis would start such a group without members,
+     * and it could never elect a leader. The directory may have a vote, so it must not be deleted. Call this before the
+     * server is built.
      */
     static void hideIfEmpty(RaftGroupId id, RaftProperties properties) throws IOException {
         for (Path directory : RaftDirectories.of(properties, id)) {
@@ -240,8 +256,8 @@ final class GroupBeside {
     }
 
     /**
-     * Reverts {@link #hideIfEmpty}. Versions after Ratis 3.3.0 store a group's bootstrap members, and reject other ones (RATIS-2661). So of
-     * Ratis's files, only the vote and the empty log stay.
+     * Reverts {@link #hideIfEmpty}. Versions after Ratis 3.3.0 store a group's bootstrap members, and reject other ones
+     * (RATIS-2661). So of Ratis's files, only the vote and the empty log stay.
      */
     static void unhide(RaftGroupId id, RaftProperties properties) throws IOException {
         for (Path directory : RaftDirectories.of(properties, id)) {
@@ -500,7 +516,10 @@ final class GroupBeside {
         return isListed ? decision : new Decision.Wait(reasonToWait);
     }
 
-    /** Returns true if the server is a member, its log has reached the present leader's term, and no change of members is under way. */
+    /**
+     * Returns true if the server is a member, its log has reached the present leader's term, and no change of members
+     * is under way.
+     */
     static boolean isCurrent(RaftServer.Division division, RaftConfiguration configuration) {
         if (division.getInfo().getLeaderId() == null
                 || configuration.getPeer(division.getId(), RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER) == null

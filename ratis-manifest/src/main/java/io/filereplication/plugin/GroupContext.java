@@ -19,9 +19,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The identity, settings and threads of one group on this node. Each layer of the group is built from this context.
- */
+/** The identity, settings and threads of one group on this node. Each layer of the group is built from this context. */
 final class GroupContext {
     private final SharedParts node;
     private final LocalServer server;
@@ -91,7 +89,10 @@ final class GroupContext {
         return division == null ? null : division.getInfo().getLeaderId();
     }
 
-    /** Returns the commit index that each member has reported to the leader. The leader passes them on with its heartbeats. */
+    /**
+     * Returns the commit index that each member has reported to the leader. The leader passes them on with its
+     * heartbeats.
+     */
     Map<NodeId, Long> commitIndexes() {
         Map<NodeId, Long> indexes = new HashMap<>();
         RaftServer.Division division = division();

@@ -47,7 +47,10 @@ import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The layer of a group that transfers files: pulling, serving, the write quorum, and the application's {@link LocalFileReplication}. */
+/**
+ * The layer of a group that transfers files: pulling, serving, the write quorum, and the application's
+ * {@link LocalFileReplication}.
+ */
 final class GroupFiles {
     private static final Logger LOG = LoggerFactory.getLogger(GroupFiles.class);
     final AuthenticatedFetcher fetcher;
@@ -222,7 +225,9 @@ final class GroupFiles {
                 local, store, credentials, histories.transport(members::all), scheduler, context.random());
     }
 
-    /** Sends a hold request. A member with another history would keep the files for another round, so it does not count. */
+    /**
+     * Sends a hold request. A member with another history would keep the files for another round, so it does not count.
+     */
     private List<HoldAnswer> hold(NodeId member, List<FileToHold> files) throws FetchException, InterruptedException {
         if (histories.isOther(member)) {
             throw new FetchException(FetchException.Kind.UNREACHABLE, member + " belongs to another history");

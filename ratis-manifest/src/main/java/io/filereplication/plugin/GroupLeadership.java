@@ -45,8 +45,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Connects {@link Reachability} and {@link Succession} to the server. If the application's own state machine contains the manifest, the group
- * belongs to the application: it gets no probes of its ports, and only a leader whose manifest has stopped hands over.
+ * Connects {@link Reachability} and {@link Succession} to the server. If the application's own state machine contains
+ * the manifest, the group belongs to the application: it gets no probes of its ports, and only a leader whose manifest
+ * has stopped hands over.
  */
 final class GroupLeadership implements Succession.Raft {
     private static final Logger LOG = LoggerFactory.getLogger(GroupLeadership.class);

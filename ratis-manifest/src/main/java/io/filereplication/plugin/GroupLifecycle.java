@@ -103,7 +103,10 @@ final class GroupLifecycle {
         }
     }
 
-    /** Call this when a newer process of this node writes into the log. This process must not touch any file from now on. */
+    /**
+     * Call this when a newer process of this node writes into the log. This process must not touch any file from now
+     * on.
+     */
     void onReplaced() {
         Problem replaced = Problem.Code.DUPLICATE_ID.problem(
                 "A newer process of this node has taken over: stop this process. Two processes must not share a node id");

@@ -29,7 +29,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Polls the state of a group for which there are no events: progress, links, writes, the roles of listeners, problems of the membership, and the disks.
+ * Polls the state of a group for which there are no events: progress, links, writes, the roles of listeners, problems
+ * of the membership, and the disks.
  */
 final class GroupMonitor {
     private static final Logger LOG = LoggerFactory.getLogger(GroupMonitor.class);
@@ -90,7 +91,9 @@ final class GroupMonitor {
         polling.executeAfter(INTERVAL, () -> poll(new HashSet<>()));
     }
 
-    /** Takes neither the lock of Ratis's server nor that of its log, because a disk that hangs can hold both for ever. */
+    /**
+     * Takes neither the lock of Ratis's server nor that of its log, because a disk that hangs can hold both for ever.
+     */
     private void poll(Set<Problem> logged) {
         try {
             removedLeader.apply(context.division());

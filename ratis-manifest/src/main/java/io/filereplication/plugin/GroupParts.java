@@ -39,11 +39,11 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Creates the parts of one group on one node, and closes them in the opposite order. Each layer uses those before it: the manifest,
- * the store, {@link GroupRaft}, {@link GroupLeadership}, {@link GroupFiles}, {@link GroupStatus}.
+ * Creates the parts of one group on one node, and closes them in the opposite order. Each layer uses those before it:
+ * the manifest, the store, {@link GroupRaft}, {@link GroupLeadership}, {@link GroupFiles}, {@link GroupStatus}.
  *
- * <p>The parts exist before their server, which requests the state machine while it is built, and applies log entries while it
- * starts. {@link GroupLifecycle} starts the parts that need the server.
+ * <p>The parts exist before their server, which requests the state machine while it is built, and applies log entries
+ * while it starts. {@link GroupLifecycle} starts the parts that need the server.
  */
 final class GroupParts implements AutoCloseable {
     private static final int JOURNAL_PAGE_FILES = 1_000;
@@ -306,7 +306,10 @@ final class GroupParts implements AutoCloseable {
         return stateMachine;
     }
 
-    /** Closes {@code part} with the group, before the other parts. If the group is closed already, closes the part now and returns false. */
+    /**
+     * Closes {@code part} with the group, before the other parts. If the group is closed already, closes the part now
+     * and returns false.
+     */
     boolean closeFirst(AutoCloseable part) {
         synchronized (closer) {
             if (!isClosed) {

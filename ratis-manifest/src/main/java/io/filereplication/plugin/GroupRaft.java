@@ -174,7 +174,10 @@ final class GroupRaft {
         return enrollment == null;
     }
 
-    /** Starts the checks of this node's standing, and adds a group beside the application's to the server. Call this once. */
+    /**
+     * Starts the checks of this node's standing, and adds a group beside the application's to the server. Call this
+     * once.
+     */
     void start() {
         participation.start();
         if (beside != null) {
@@ -228,7 +231,9 @@ final class GroupRaft {
                 context.log());
     }
 
-    /** Omits the members with another history, because their leader would append this node's entries to the wrong log. */
+    /**
+     * Omits the members with another history, because their leader would append this node's entries to the wrong log.
+     */
     private List<RaftPeer> ofThisHistory(List<RaftPeer> peers) {
         return peers.stream()
                 .filter(peer -> !histories().isOther(RaftIds.nodeId(peer)))
@@ -240,7 +245,10 @@ final class GroupRaft {
         return writer.opened().isDone() && !writer.opened().isCompletedExceptionally();
     }
 
-    /** Returns null unless this process is current and may vote, because a node that lost a part of its Raft directory may have forgotten a term. */
+    /**
+     * Returns null unless this process is current and may vote, because a node that lost a part of its Raft directory
+     * may have forgotten a term.
+     */
     @Nullable
     TermReport termReport() {
         RaftServer.Division division = context.division();
@@ -251,7 +259,10 @@ final class GroupRaft {
         return counts && division != null && history != null ? TermReport.of(division, history) : null;
     }
 
-    /** Requests to be added if this node is new and has no initial members, or resumes an earlier request. Call this after the server's start. */
+    /**
+     * Requests to be added if this node is new and has no initial members, or resumes an earlier request. Call this
+     * after the server's start.
+     */
     void beginJoining() throws IOException {
         if (joining != null && enrollment != null) {
             boolean isNew = participation.isBootstrapping();
@@ -263,7 +274,9 @@ final class GroupRaft {
         }
     }
 
-    /** Stops joining if this node has lost its log, and joins again if the group has removed this node. Never blocks. */
+    /**
+     * Stops joining if this node has lost its log, and joins again if the group has removed this node. Never blocks.
+     */
     void updateJoining() {
         if (joining == null) {
             return;

@@ -21,7 +21,8 @@ import org.jspecify.annotations.Nullable;
  * @param filter selects the files that this node wants
  * @param events listener for changes of this node's files
  * @param resolver wraps the default order of peers, in which the origin comes first
- * @param addresses addresses of members; members that are missing here are found at the address in the group's configuration
+ * @param addresses addresses of members; members that are missing here are found at the address in the group's
+ *     configuration
  * @param copies number of voters that hold a file before it is registered; 0: a majority
  * @param manifest the manifest inside the application's own state machine; null: the plugin makes a state machine
  */
@@ -91,8 +92,8 @@ public record GroupSettings(
     }
 
     /**
-     * Returns a copy with another default for {@code copies}: the number of voters that hold a file before it is registered. With
-     * 1, a put is faster, but losing one disk can lose the file.
+     * Returns a copy with another default for {@code copies}: the number of voters that hold a file before it is
+     * registered. With 1, a put is faster, but losing one disk can lose the file.
      */
     public GroupSettings withCopies(int least) {
         return new GroupSettings(group, storageRoot, filter, events, resolver, addresses, least, manifest);
@@ -104,8 +105,8 @@ public record GroupSettings(
      * recognizes, writes the manifest into its snapshot, and handles stale reads with {@link ReplicatedGroup#answer}.
      *
      * <p>The plugin transfers the leadership of such a group only if the leader's manifest has stopped, so transfer it
-     * yourself before a planned stop. The metrics {@code snapshot_index}, {@code snapshot_installed_index} and {@code
-     * snapshot_failures} do not cover the snapshots that the application writes.
+     * yourself before a planned stop. The metrics {@code snapshot_index}, {@code snapshot_installed_index} and
+     * {@code snapshot_failures} do not cover the snapshots that the application writes.
      */
     public GroupSettings withManifest(Manifest own) {
         return new GroupSettings(

@@ -35,7 +35,9 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.jspecify.annotations.Nullable;
 
-/** The layer of a group that reports its state: this node's status, the status of the other members, and the metrics. */
+/**
+ * The layer of a group that reports its state: this node's status, the status of the other members, and the metrics.
+ */
 final class GroupStatus {
     /** Each member is polled at least every 10 s, so one lost reply does not count. */
     private static final Duration MAX_SILENCE = Duration.ofSeconds(25);
@@ -49,7 +51,10 @@ final class GroupStatus {
 
     private final List<Supplier<Optional<Problem>>> problemSources = new CopyOnWriteArrayList<>();
 
-    /** {@code stateMachine} is null if the application's own state machine contains the manifest. {@code difference} compares the members with the application's. */
+    /**
+     * {@code stateMachine} is null if the application's own state machine contains the manifest. {@code difference}
+     * compares the members with the application's.
+     */
     GroupStatus(
             GroupContext context,
             Manifest manifest,

@@ -41,16 +41,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The groups of one server, from the opening to the closing of their storage. A group begins to serve and to pull when the plugin
- * was started and the server serves the group. It ends when the server removes it.
+ * The groups of one server, from the opening to the closing of their storage. A group begins to serve and to pull when
+ * the plugin was started and the server serves the group. It ends when the server removes it.
  *
- * <p>Thread-safe. Storage is opened and closed without the lock. The id and the storage root of a group are reserved before its
- * storage is opened, and released after it is closed.
+ * <p>Thread-safe. Storage is opened and closed without the lock. The id and the storage root of a group are reserved
+ * before its storage is opened, and released after it is closed.
  */
 final class GroupTable {
     private static final Logger LOG = LoggerFactory.getLogger(GroupTable.class);
     private static final Pattern GROUP_DIRECTORY = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
-    /** Marks the Raft directory of a file group. The log cannot tell: a manifest inside another state machine has the same entries. */
+    /**
+     * Marks the Raft directory of a file group. The log cannot tell: a manifest inside another state machine has the
+     * same entries.
+     */
     private static final String FILE_GROUP = "file-group";
 
     /** The scheduler for work that concerns all groups. It has one worker, and is closed before the groups. */
@@ -94,7 +97,10 @@ final class GroupTable {
         add(settings, enrollment, null);
     }
 
-    /** Opens the storage of the file group beside the application's group of {@code settings}. Call this before the server has that group. */
+    /**
+     * Opens the storage of the file group beside the application's group of {@code settings}. Call this before the
+     * server has that group.
+     */
     void addBeside(GroupSettings settings) throws StorageException {
         RaftGroupId id = GroupBeside.idOf(settings.group());
         synchronized (this) {
@@ -310,7 +316,9 @@ final class GroupTable {
                 () -> server.onStandInRemoved(id));
     }
 
-    /** Throws {@link IllegalStateException} after an unwanted removal, because Ratis would create an empty directory. */
+    /**
+     * Throws {@link IllegalStateException} after an unwanted removal, because Ratis would create an empty directory.
+     */
     void requireNotRemoved(RaftGroupId id) {
         removal(id).flatMap(GroupRemoval::problem).ifPresent(problem -> {
             throw new IllegalStateException(problem.toString());
@@ -437,7 +445,10 @@ final class GroupTable {
         }
     }
 
-    /** Hands over each group that this node leads. The groups still work meanwhile, because this node takes part in the elections. */
+    /**
+     * Hands over each group that this node leads. The groups still work meanwhile, because this node takes part in the
+     * elections.
+     */
     private void resign() {
         all().stream().map(group -> group.leadership.resign()).toList().forEach(CompletableFuture::join);
     }

@@ -38,7 +38,10 @@ import org.apache.ratis.protocol.RaftGroupMemberId;
 import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
-/** Wires the snapshot transfer of one group. Subclasses supply the parts in which snapshot files and checkpoints differ. Thread-safe. */
+/**
+ * Wires the snapshot transfer of one group. Subclasses supply the parts in which snapshot files and checkpoints differ.
+ * Thread-safe.
+ */
 abstract class GroupTransfer {
     /** Parallel tasks of one group: the download, and the writing or hashing of a new snapshot. */
     private static final int MAX_WORKERS = SnapshotDownload.WORKERS + 1;
@@ -69,7 +72,9 @@ abstract class GroupTransfer {
 
     abstract SnapshotSource newSource(Parts parts, Histories histories, SnapshotDownload receiving) throws IOException;
 
-    /** Returns true if the application, and not the plugin, has the state machine that contains the group's manifest. */
+    /**
+     * Returns true if the application, and not the plugin, has the state machine that contains the group's manifest.
+     */
     abstract boolean isManifestEmbedded(GroupParts withFiles);
 
     /** The number of snapshots of other members that this process has loaded. */
@@ -93,7 +98,10 @@ abstract class GroupTransfer {
         return present == null || !present.isNeeded() ? Optional.empty() : Optional.of(present.progress());
     }
 
-    /** Opens the parts; see {@link SnapshotParts.Opener}. {@code channelOf} is the group from which the id in the messages is derived. */
+    /**
+     * Opens the parts; see {@link SnapshotParts.Opener}. {@code channelOf} is the group from which the id in the
+     * messages is derived.
+     */
     SnapshotParts open(RaftServer server, Path directory, Path downloaded, GroupId channelOf) throws IOException {
         NodeId self = node.self;
         String name = self + "-" + group + "-snapshots";

@@ -17,7 +17,8 @@ import org.apache.ratis.protocol.RaftPeer;
 /**
  * A group, as the {@link JoinHandler} uses it to authenticate and add a node.
  *
- * <p>The node proves the secret in the handshake for files. A proof in the join request would be a second way to authenticate.
+ * <p>The node proves the secret in the handshake for files. A proof in the join request would be a second way to
+ * authenticate.
  */
 record JoinTarget(
         RaftMembership membership, LogIdentity histories, AuthenticatedFetcher fetcher, Supplier<MemberChange> changes)

@@ -32,8 +32,9 @@ import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Adds members to a group or removes them, one at a time, and keeps every registered file safe: after the loss of any minority of
- * the new voters, a copy remains. If filters allow a file fewer copies than that needs, the file keeps the copies that it has.
+ * Adds members to a group or removes them, one at a time, and keeps every registered file safe: after the loss of any
+ * minority of the new voters, a copy remains. If filters allow a file fewer copies than that needs, the file keeps the
+ * copies that it has.
  *
  * <pre>{@code
  * group.changeMembers().add(peer, Duration.ofMinutes(1));
@@ -43,30 +44,34 @@ import org.jspecify.annotations.Nullable;
  * <p>A put relies on a quorum of the voters at its time. So a change has these steps:
  *
  * <ol>
- *   <li>If a voter leaves, notify it and the listeners, whose puts then need at least two copies. End the round. From then on, no put
- *       takes effect that relied on earlier voters, or only on the leaving one. Builds up to 0.5.0 ignore the notice.
- *   <li>Wait until each file that was registered until then is on at least half as many remaining voters as the group will have.
- *   <li>Write a log entry, and wait until a quorum of the new voters has applied it. Ratis does not check this, and a configuration
- *       without a quorum can never be committed or undone. {@link #force} does not skip this step.
- *   <li>Submit the new configuration to Raft. If the voters have changed meanwhile, or a member has missed the notice, start again.
+ *   <li>If a voter leaves, notify it and the listeners, whose puts then need at least two copies. End the round. From
+ *       then on, no put takes effect that relied on earlier voters, or only on the leaving one. Builds up to 0.5.0
+ *       ignore the notice.
+ *   <li>Wait until each file that was registered until then is on at least half as many remaining voters as the group
+ *       will have.
+ *   <li>Write a log entry, and wait until a quorum of the new voters has applied it. Ratis does not check this, and a
+ *       configuration without a quorum can never be committed or undone. {@link #force} does not skip this step.
+ *   <li>Submit the new configuration to Raft. If the voters have changed meanwhile, or a member has missed the notice,
+ *       start again.
  * </ol>
  *
- * <p>Step 2 does not wait for a majority, because a new member would then have to join as a listener and fetch everything first.
+ * <p>Step 2 does not wait for a majority, because a new member would then have to join as a listener and fetch
+ * everything first.
  *
- * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes these steps by itself. It
- * rejects a change that contradicts that group, unless the change is forced.
+ * <p>A file group that {@linkplain FileReplicationPlugin.Builder#followMembers follows the application's group} takes
+ * these steps by itself. It rejects a change that contradicts that group, unless the change is forced.
  *
  * <p>A voter whose filter excludes a file does not count as a copy. If the filters allow a file on fewer than half of
  * the voters, you need {@link #force} to remove a voter that has it, and a new voter is added only when all others are
  * caught up.
  *
- * <p><b>Threads:</b> works on every member, leader or not. {@link #add} and {@link #remove} block, so a {@link
- * io.filereplication.ManifestListener} must not call them. Not thread-safe: each thread begins its own change.
+ * <p><b>Threads:</b> works on every member, leader or not. {@link #add} and {@link #remove} block, so a
+ * {@link io.filereplication.ManifestListener} must not call them. Not thread-safe: each thread begins its own change.
  *
  * <p><b>Durability:</b> when a call returns, the new members are committed in the Raft log.
  *
- * <p><b>Errors:</b> {@link MemberChangeException.Kind} says if the change may still happen. Each call can be repeated, and succeeds
- * if the members are already as requested.
+ * <p><b>Errors:</b> {@link MemberChangeException.Kind} says if the change may still happen. Each call can be repeated,
+ * and succeeds if the members are already as requested.
  */
 public final class MemberChange {
     private static final Duration PAUSE = Duration.ofMillis(300);
@@ -74,7 +79,10 @@ public final class MemberChange {
     private static final Duration MAX_BUSY_PAUSE = Duration.ofSeconds(30);
     /** An older log entry does not prove that the members that applied it still follow the log. */
     private static final Duration MAX_PROOF_AGE = Duration.ofSeconds(5);
-    /** Members get this long to confirm a log entry, even after the timeout. Otherwise the failure would blame healthy members. */
+    /**
+     * Members get this long to confirm a log entry, even after the timeout. Otherwise the failure would blame healthy
+     * members.
+     */
     private static final Duration MIN_PROOF_WAIT = Duration.ofSeconds(2);
 
     /** Much shorter than the lifetime of a notice. */
@@ -112,19 +120,31 @@ public final class MemberChange {
          */
         void check(RaftPeer joining) throws IOException;
 
-        /** Ends the current round of the manifest. Returns a log index that this node has applied and that includes the end of the round. */
+        /**
+         * Ends the current round of the manifest. Returns a log index that this node has applied and that includes the
+         * end of the round.
+         */
         long endRound() throws IOException, InterruptedException;
 
-        /** Sends a {@link io.filereplication.status.RemovalNotice}. Completes within seconds, with its id if {@code member} confirms it. */
+        /**
+         * Sends a {@link io.filereplication.status.RemovalNotice}. Completes within seconds, with its id if
+         * {@code member} confirms it.
+         */
         CompletableFuture<OptionalLong> announceRemoval(NodeId member);
 
-        /** Writes a log entry that changes nothing. Returns a log index that this node has applied and that includes the entry. */
+        /**
+         * Writes a log entry that changes nothing. Returns a log index that this node has applied and that includes the
+         * entry.
+         */
         long writeEntry() throws IOException, InterruptedException;
 
         /** Returns the voters that have not applied this log index and confirmed it to the leader, with the reasons. */
         Map<NodeId, String> notFollowing(long index) throws InterruptedException;
 
-        /** Returns the voters that do not have every wanted file that was registered up to this log index, with the reasons. */
+        /**
+         * Returns the voters that do not have every wanted file that was registered up to this log index, with the
+         * reasons.
+         */
         Map<NodeId, String> lacking(long index) throws InterruptedException;
 
         /** Submits the configuration {@code next} to Raft. Fails if the current members are not {@code present}. */
@@ -136,8 +156,8 @@ public final class MemberChange {
     }
 
     /**
-     * Does not wait until enough of the remaining voters have every file. Only for members that are lost: files that nobody else has
-     * are lost with them. A quorum of the new voters must still follow the log.
+     * Does not wait until enough of the remaining voters have every file. Only for members that are lost: files that
+     * nobody else has are lost with them. A quorum of the new voters must still follow the log.
      */
     public MemberChange force() {
         isForced = true;
@@ -145,8 +165,8 @@ public final class MemberChange {
     }
 
     /**
-     * Calls {@code listener} with the reason, such as {@code waiting for the leader}, several times a second while the change waits. An
-     * exception of the listener ends the wait, and the caller gets it.
+     * Calls {@code listener} with the reason, such as {@code waiting for the leader}, several times a second while the
+     * change waits. An exception of the listener ends the wait, and the caller gets it.
      */
     public MemberChange whileWaiting(Consumer<String> listener) {
         waiting = Objects.requireNonNull(listener, "listener");
@@ -154,14 +174,15 @@ public final class MemberChange {
     }
 
     /**
-     * Makes a running node a member. The node must serve the group and be in no other history of it: start it with the group's id and
-     * without members. Waits up to {@code timeout} for the node, the leader and the files.
+     * Makes a running node a member. The node must serve the group and be in no other history of it: start it with the
+     * group's id and without members. Waits up to {@code timeout} for the node, the leader and the files.
      *
-     * <p>If the startup role of {@code joining} is {@code LISTENER}, the node becomes a listener: it gets every file, but does not vote or
-     * count as a holder. The node must have been started with that role. No file relies on a listener, so the change waits for none. To
-     * change the role of a member, remove it and add it again.
+     * <p>If the startup role of {@code joining} is {@code LISTENER}, the node becomes a listener: it gets every file,
+     * but does not vote or count as a holder. The node must have been started with that role. No file relies on a
+     * listener, so the change waits for none. To change the role of a member, remove it and add it again.
      *
-     * @param joining the node's id and the addresses at which the members reach it. Without a data stream address, they request it from the node
+     * @param joining the node's id and the addresses at which the members reach it. Without a data stream address, they
+     *     request it from the node
      * @return the voters
      * @throws MemberChangeException if the node is not a member with this role, or nobody knows yet
      * @throws IllegalArgumentException if {@code joining} has no Raft address, or an invalid address
@@ -171,9 +192,9 @@ public final class MemberChange {
     }
 
     /**
-     * Like {@link #add}, and removes the members at the same address in the same step. Nobody reaches them there any more, so no new file
-     * relies on them. If they were removed afterwards, a quorum would need one more voter until then. A group of three would not survive
-     * that the new member is lost, too.
+     * Like {@link #add}, and removes the members at the same address in the same step. Nobody reaches them there any
+     * more, so no new file relies on them. If they were removed afterwards, a quorum would need one more voter until
+     * then. A group of three would not survive that the new member is lost, too.
      */
     List<RaftPeer> addInPlace(RaftPeer joining, Duration timeout) throws MemberChangeException, InterruptedException {
         return add(joining, members -> members.withInPlace(joining), timeout);
@@ -225,7 +246,8 @@ public final class MemberChange {
     }
 
     /**
-     * Removes a member, running or not. Never use its id again. Waits up to {@code timeout} for the leader and the files.
+     * Removes a member, running or not. Never use its id again. Waits up to {@code timeout} for the leader and the
+     * files.
      *
      * @return the remaining voters
      * @throws MemberChangeException if the node is still a member, or nobody knows yet
@@ -344,8 +366,8 @@ public final class MemberChange {
         }
 
         /**
-         * A leader stays busy for as long as a new member waits for its snapshot, and logs a stack trace for each request
-         * meanwhile. So the pause grows, but ends as soon as the members change.
+         * A leader stays busy for as long as a new member waits for its snapshot, and logs a stack trace for each
+         * request meanwhile. So the pause grows, but ends as soon as the members change.
          */
         private void pauseAfter(IOException failure, GroupMembers now)
                 throws MemberChangeException, InterruptedException {
@@ -363,7 +385,10 @@ public final class MemberChange {
                     && members().isSame(now));
         }
 
-        /** Returns false if the checks must be repeated. The quorum is checked after the files, so that its proof is fresh. */
+        /**
+         * Returns false if the checks must be repeated. The quorum is checked after the files, so that its proof is
+         * fresh.
+         */
         private boolean awaitSafety(GroupMembers now, GroupMembers next)
                 throws MemberChangeException, InterruptedException {
             if (isForced) {
@@ -377,7 +402,10 @@ public final class MemberChange {
             return now.voters().equals(votersOfRound);
         }
 
-        /** A member with a new notice may have put a single copy until now, so the round must end again. A silent member may be lost, and is skipped. */
+        /**
+         * A member with a new notice may have put a single copy until now, so the round must end again. A silent member
+         * may be lost, and is skipped.
+         */
         private void confirmNotices(GroupMembers now, GroupMembers next) {
             sendNotices(now, next).forEach((member, reply) -> {
                 OptionalLong id = reply.join();

@@ -16,9 +16,14 @@ public final class MemberChangeException extends IOException {
         INVALID,
         /** The new member does not reply or cannot join, or this node is in no group itself. Nothing was changed. */
         NOT_READY,
-        /** There was no leader in time, or too few of the new voters follow the log or have every file. Nothing was changed. Try again. */
+        /**
+         * There was no leader in time, or too few of the new voters follow the log or have every file. Nothing was
+         * changed. Try again.
+         */
         TIMED_OUT,
-        /** The leader has not confirmed the change in time. The change may still happen. Try again: this does no harm. */
+        /**
+         * The leader has not confirmed the change in time. The change may still happen. Try again: this does no harm.
+         */
         UNKNOWN
     }
 

@@ -38,9 +38,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Compares the members of a file group with those of the application's group, and reports the difference. If the file group follows, its
- * leader removes the difference, one {@link MemberChange} at a time. Each step is derived from the two configurations, so a new leader
- * continues without any state. No step is forced.
+ * Compares the members of a file group with those of the application's group, and reports the difference. If the file
+ * group follows, its leader removes the difference, one {@link MemberChange} at a time. Each step is derived from the
+ * two configurations, so a new leader continues without any state. No step is forced.
  *
  * <p>Thread-safe. One worker polls, and waits in a step.
  */
@@ -105,7 +105,9 @@ final class MemberReconciler {
         return tracker.problem(follows ? obstacle : CHANGE_YOURSELF).or(this::difference);
     }
 
-    /** The servers that may know the leader of the application's group, which may have left all members of the files. */
+    /**
+     * The servers that may know the leader of the application's group, which may have left all members of the files.
+     */
     private GroupMembers contacts() {
         List<RaftPeer> servers = new ArrayList<>(files.last().voters());
         tracker.lastSurvey().ifPresent(survey -> servers.addAll(survey.serving(ofApplication)));
@@ -139,7 +141,10 @@ final class MemberReconciler {
         return peers.stream().map(RaftIds::nodeId).sorted().toList();
     }
 
-    /** The members that the file group follows; the last known ones while the application has no leader. Empty if it does not follow. Blocks. */
+    /**
+     * The members that the file group follows; the last known ones while the application has no leader. Empty if it
+     * does not follow. Blocks.
+     */
     Optional<GroupMembers> followed() throws InterruptedException {
         GroupMembers members = follows ? application.request(contacts()).orElseGet(application::last) : null;
         return Optional.ofNullable(members).filter(known -> !known.voters().isEmpty());
@@ -244,8 +249,8 @@ final class MemberReconciler {
     }
 
     /**
-     * Returns the members whose change may come next, in order. No voter goes while another one is missing. The leader goes last, because
-     * that costs an election.
+     * Returns the members whose change may come next, in order. No voter goes while another one is missing. The leader
+     * goes last, because that costs an election.
      */
     static List<RaftPeer> plan(GroupMembers wanted, GroupMembers present, RaftPeerId leader) {
         boolean lacksVoter = !present.voters().containsAll(wanted.voters());

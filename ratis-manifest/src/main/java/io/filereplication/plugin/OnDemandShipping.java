@@ -72,7 +72,10 @@ final class OnDemandShipping {
         }
     }
 
-    /** Without these methods, the first member that needs a snapshot would wait for ever, or stop with a bare exception of Ratis. */
+    /**
+     * Without these methods, the first member that needs a snapshot would wait for ever, or stop with a bare exception
+     * of Ratis.
+     */
     private static void checkMethods(StateMachine own) {
         String name = own.getClass().getName();
         if (isInherited(own.followerEvent(), "notifyInstallSnapshotFromLeader", RoleInfoProto.class, TermIndex.class)) {
@@ -98,7 +101,10 @@ final class OnDemandShipping {
         return groups.get(id);
     }
 
-    /** The object that downloads a group's checkpoints; null if the group is not open, or if Ratis must get the notifications. */
+    /**
+     * The object that downloads a group's checkpoints; null if the group is not open, or if Ratis must get the
+     * notifications.
+     */
     @Nullable
     ShippedGroup shipped(RaftGroupId id) {
         OnDemandGroup group = group(id);

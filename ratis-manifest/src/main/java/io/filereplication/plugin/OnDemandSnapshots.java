@@ -10,8 +10,8 @@ import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.util.function.CheckedSupplier;
 
 /**
- * Transfers the {@link Checkpoints} of one state machine, which the plugin does not wrap. The state machine calls this object from four of
- * its own methods:
+ * Transfers the {@link Checkpoints} of one state machine, which the plugin does not wrap. The state machine calls this
+ * object from four of its own methods:
  *
  * <pre>{@code
  * initialize(server, group, storage)             snapshots = plugin.openSnapshots(
@@ -21,8 +21,8 @@ import org.apache.ratis.util.function.CheckedSupplier;
  * close()                                        snapshots.close();
  * }</pre>
  *
- * <p>When this member needs a snapshot, the plugin holds the leader's notification back, orders a checkpoint from another member, and
- * downloads it. {@link FileReplicationPlugin#snapshotDownload} has the progress.
+ * <p>When this member needs a snapshot, the plugin holds the leader's notification back, orders a checkpoint from
+ * another member, and downloads it. {@link FileReplicationPlugin#snapshotDownload} has the progress.
  *
  * <p>A follower writes the checkpoint if possible, or the leader if the receiver is being added to the group. If that
  * member fails, another one takes over. All members that need a snapshot at that time share the checkpoint. It is
@@ -43,11 +43,11 @@ public final class OnDemandSnapshots implements Closeable {
     }
 
     /**
-     * Takes the state machine's ordinary snapshot, and keeps the log entries that a downloading member will need. Call it only from
-     * {@code takeSnapshot()}. Waits for nothing but {@code snapshot}.
+     * Takes the state machine's ordinary snapshot, and keeps the log entries that a downloading member will need. Call
+     * it only from {@code takeSnapshot()}. Waits for nothing but {@code snapshot}.
      *
-     * @param snapshot makes the state durable and returns its index, or -1. Runs on the calling thread. It is skipped during an
-     *     installation, and if Ratis calls early because entries are being kept
+     * @param snapshot makes the state durable and returns its index, or -1. Runs on the calling thread. It is skipped
+     *     during an installation, and if Ratis calls early because entries are being kept
      * @return the result for Ratis: the index up to which it may purge its log, or -1
      * @throws IOException if {@code snapshot} throws it
      */
@@ -57,19 +57,21 @@ public final class OnDemandSnapshots implements Closeable {
 
     /**
      * Runs {@link Checkpoints#install} with the downloaded checkpoint, on a thread of the plugin. Call it only from
-     * {@code notifyInstallSnapshotFromLeader}, and return the result as it is. Blocks while two small files are written.
+     * {@code notifyInstallSnapshotFromLeader}, and return the result as it is. Blocks while two small files are
+     * written.
      *
      * @param first the first entry of the leader's log, as Ratis passes it
-     * @return the term and index of the installed checkpoint, or null if the leader's log is complete and none is needed. Fails with an
-     *     {@code IOException} of {@link Checkpoints#install}
+     * @return the term and index of the installed checkpoint, or null if the leader's log is complete and none is
+     *     needed. Fails with an {@code IOException} of {@link Checkpoints#install}
      */
     public CompletableFuture<TermIndex> install(TermIndex first) {
         return group.install(Objects.requireNonNull(first, "first"));
     }
 
     /**
-     * Ends all transfers. Interrupts running methods of {@link Checkpoints}, and waits some seconds for them, so do not hold a lock that
-     * they need. A partial download stays for the next start. Idempotent. The plugin's own {@code close} calls it too.
+     * Ends all transfers. Interrupts running methods of {@link Checkpoints}, and waits some seconds for them, so do not
+     * hold a lock that they need. A partial download stays for the next start. Idempotent. The plugin's own
+     * {@code close} calls it too.
      */
     @Override
     public void close() throws IOException {

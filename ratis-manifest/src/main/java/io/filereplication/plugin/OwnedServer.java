@@ -35,8 +35,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A Ratis server and its plugin, which start and close together: the common part of {@link FileReplicationServer} and {@link
- * FileReplicationNode}. Thread-safe.
+ * A Ratis server and its plugin, which start and close together: the common part of {@link FileReplicationServer} and
+ * {@link FileReplicationNode}. Thread-safe.
  */
 final class OwnedServer {
     private static final Logger LOG = LoggerFactory.getLogger(OwnedServer.class);
@@ -107,7 +107,10 @@ final class OwnedServer {
         return own;
     }
 
-    /** Returns parameters that the plugin can add to, while the caller's stay as they are. Ratis has no way to copy parameters. */
+    /**
+     * Returns parameters that the plugin can add to, while the caller's stay as they are. Ratis has no way to copy
+     * parameters.
+     */
     private static Parameters ownParameters(Parameters given) {
         return new Parameters() {
             @Override
@@ -134,7 +137,9 @@ final class OwnedServer {
         start(() -> {}, () -> {});
     }
 
-    /** Starts the server and the plugin between the two steps, unless they run already. Closes both if anything fails. */
+    /**
+     * Starts the server and the plugin between the two steps, unless they run already. Closes both if anything fails.
+     */
     void start(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after) throws IOException {
         try {
             startOnce(before, after);
@@ -161,7 +166,9 @@ final class OwnedServer {
         isStarted = true;
     }
 
-    /** Ratis binds the data port while it builds the server, but reports a failure only after it has started the groups. */
+    /**
+     * Ratis binds the data port while it builds the server, but reports a failure only after it has started the groups.
+     */
     private void requireDataPort() throws IOException {
         try {
             server.getDataStreamServerRpc().start();

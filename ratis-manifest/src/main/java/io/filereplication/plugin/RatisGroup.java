@@ -225,8 +225,8 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     /**
-     * Returns nothing if {@code member} has applied {@code index} under the leader that this node knows, and the leader has its
-     * reply. The applied index alone could belong to another history, or to a member whose replies are lost.
+     * Returns nothing if {@code member} has applied {@code index} under the leader that this node knows, and the leader
+     * has its reply. The applied index alone could belong to another history, or to a member whose replies are lost.
      */
     static Optional<String> whyNotFollowing(NodeStatus member, NodeStatus own, long confirmedIndex, long index) {
         String reason;
@@ -339,8 +339,8 @@ final class RatisGroup implements MemberChange.Group {
     }
 
     /**
-     * Returns a client for the leader that this node follows. Ratis's own search adopts the members that any server names, so a member of
-     * another history would lead it away for good.
+     * Returns a client for the leader that this node follows. Ratis's own search adopts the members that any server
+     * names, so a member of another history would lead it away for good.
      */
     private RaftClient clientOfLeader(GroupMembers present) {
         NodeId known = allMembers.here().leader();

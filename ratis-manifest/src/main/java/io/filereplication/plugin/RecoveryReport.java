@@ -7,8 +7,9 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The state of a stopped member before a recovery; see {@link FileReplicationNode.Builder#recover()}. Among survivors of one history, recover
- * the one with the highest {@link #lastTerm()}, and then the highest {@link #lastIndex()}. Immutable.
+ * The state of a stopped member before a recovery; see {@link FileReplicationNode.Builder#recover()}. Among survivors
+ * of one history, recover the one with the highest {@link #lastTerm()}, and then the highest {@link #lastIndex()}.
+ * Immutable.
  */
 public final class RecoveryReport {
     /** Maximum number of paths in {@link #missing()}. */
@@ -35,7 +36,10 @@ public final class RecoveryReport {
         return found.lastIndex();
     }
 
-    /** The last index that this node knows to be committed. Later entries may have been acknowledged, so they take effect too. */
+    /**
+     * The last index that this node knows to be committed. Later entries may have been acknowledged, so they take
+     * effect too.
+     */
     public long commitIndex() {
         return found.commitIndex();
     }
@@ -55,7 +59,10 @@ public final class RecoveryReport {
         return found.bytes();
     }
 
-    /** The number of files whose bytes this node lacks. They stay registered, and are fetched when a node that has them joins. */
+    /**
+     * The number of files whose bytes this node lacks. They stay registered, and are fetched when a node that has them
+     * joins.
+     */
     public long missingFiles() {
         return found.missing().size();
     }

@@ -53,10 +53,11 @@ import org.apache.ratis.util.JavaUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One group on this node: its files, readiness, statistics, and the actions of operators. Usable until the group is removed or
- * the plugin is closed. Bandwidth limits apply to all groups together and are set at the plugin.
+ * One group on this node: its files, readiness, statistics, and the actions of operators. Usable until the group is
+ * removed or the plugin is closed. Bandwidth limits apply to all groups together and are set at the plugin.
  *
- * <p>Thread-safe. Only {@link #awaitRemoved}, {@link #endRound}, {@link #enableNewestFormat}, {@link #openControlSocket} and {@link #drain} block.
+ * <p>Thread-safe. Only {@link #awaitRemoved}, {@link #endRound}, {@link #enableNewestFormat},
+ * {@link #openControlSocket} and {@link #drain} block.
  */
 public final class ReplicatedGroup {
     private static final Duration LISTENER_TIMEOUT = Duration.ofSeconds(2);
@@ -131,16 +132,17 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Reports that this node can no longer write its Raft log. This lasts until a restart. If the application's own state machine
-     * contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
+     * Reports that this node can no longer write its Raft log. This lasts until a restart. If the application's own
+     * state machine contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
         ratis.logFailed(cause);
     }
 
     /**
-     * Lets a manifest inside your state machine write its first log entry, although some members have not confirmed that they have a manifest.
-     * <b>A member without one gets that entry as one of yours.</b> One call on any member is enough. Never blocks.
+     * Lets a manifest inside your state machine write its first log entry, although some members have not confirmed
+     * that they have a manifest. <b>A member without one gets that entry as one of yours.</b> One call on any member is
+     * enough. Never blocks.
      *
      * <p>Without this call, every voter and listener must confirm. In a new group, whose log had none of your entries
      * when its leader was elected, a majority is enough. Force the entry only if the missing members will never run the
@@ -155,20 +157,27 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Returns true if this node has applied everything that was committed before its process started, and has every file that was
-     * missing then. False after an installed snapshot until its files are here, while this node does not follow the log, and while
-     * its disk hangs or fails. Newer files can be missing. Takes no lock. {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
+     * Returns true if this node has applied everything that was committed before its process started, and has every
+     * file that was missing then. False after an installed snapshot until its files are here, while this node does not
+     * follow the log, and while its disk hangs or fails. Newer files can be missing. Takes no lock.
+     * {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
      */
     public boolean fullyCaughtUp() {
         return puller.fullyCaughtUp();
     }
 
-    /** Returns true once the manifest and the disk have been compared, and stays true. Files can still be missing. Takes no lock. */
+    /**
+     * Returns true once the manifest and the disk have been compared, and stays true. Files can still be missing. Takes
+     * no lock.
+     */
     public boolean catchUpCompleted() {
         return puller.catchUpCompleted();
     }
 
-    /** The log index up to which this node has every wanted file of the manifest; -1 if that is not known. Takes no lock. */
+    /**
+     * The log index up to which this node has every wanted file of the manifest; -1 if that is not known. Takes no
+     * lock.
+     */
     public long caughtUpIndex() {
         return puller.caughtUpIndex();
     }
@@ -179,16 +188,16 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Compares the manifest with this node's disk now, and pulls what is missing. Also tries waiting files again at once, for example
-     * after you have freed disk space. Never blocks.
+     * Compares the manifest with this node's disk now, and pulls what is missing. Also tries waiting files again at
+     * once, for example after you have freed disk space. Never blocks.
      */
     public void runCatchUp() {
         puller.runCatchUp();
     }
 
     /**
-     * Pulls no more files from peers until {@link #resumePulling} or a restart. Running pulls continue, and deleted files are still
-     * removed. Never blocks.
+     * Pulls no more files from peers until {@link #resumePulling} or a restart. Running pulls continue, and deleted
+     * files are still removed. Never blocks.
      */
     public void pausePulling() {
         puller.pause();
@@ -199,7 +208,10 @@ public final class ReplicatedGroup {
         puller.resume();
     }
 
-    /** Tells peers that this node is busy until {@link #resumeServing} or a restart. Running transfers continue. Never blocks. */
+    /**
+     * Tells peers that this node is busy until {@link #resumeServing} or a restart. Running transfers continue. Never
+     * blocks.
+     */
     public void pauseServing() {
         fileServer.pause();
     }
@@ -220,7 +232,8 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * The group's state machine. Throws {@link IllegalStateException} if the application's own state machine contains the manifest.
+     * The group's state machine. Throws {@link IllegalStateException} if the application's own state machine contains
+     * the manifest.
      *
      * @deprecated an implementation type. Use {@link #manifest}
      */
@@ -233,8 +246,8 @@ public final class ReplicatedGroup {
     /**
      * The puller, which fetches files from peers.
      *
-     * @deprecated the plugin starts and closes this puller. This class has the methods that programs need, such as {@link #fullyCaughtUp} and
-     *     {@link #pausePulling}. {@link Members#here()} has failures and problems
+     * @deprecated the plugin starts and closes this puller. This class has the methods that programs need, such as
+     *     {@link #fullyCaughtUp} and {@link #pausePulling}. {@link Members#here()} has failures and problems
      */
     @Deprecated
     public Puller puller() {
@@ -265,14 +278,17 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Adds the sentence of {@code source}, while it has one, to the problems in this node's status. Any thread calls the source, which must not
-     * block or throw.
+     * Adds the sentence of {@code source}, while it has one, to the problems in this node's status. Any thread calls
+     * the source, which must not block or throw.
      */
     public void addProblemSource(Supplier<Optional<String>> source) {
         addProblemSource(Problem.Code.UNKNOWN, source);
     }
 
-    /** Like {@link #addProblemSource(Supplier)}, with a code: {@code addProblemSource(Code.S3_KEYS_REJECTED, endpoint::problem)}. */
+    /**
+     * Like {@link #addProblemSource(Supplier)}, with a code: {@code addProblemSource(Code.S3_KEYS_REJECTED,
+     * endpoint::problem)}.
+     */
     public void addProblemSource(Problem.Code code, Supplier<Optional<String>> source) {
         Objects.requireNonNull(code, "code");
         Objects.requireNonNull(source, "source");
@@ -284,7 +300,10 @@ public final class ReplicatedGroup {
         return status.members;
     }
 
-    /** Returns true if the member's log belongs to another history of this group, so that its log indexes mean nothing here. */
+    /**
+     * Returns true if the member's log belongs to another history of this group, so that its log indexes mean nothing
+     * here.
+     */
     public boolean hasOtherHistory(NodeId member) {
         return histories.isOther(member);
     }
@@ -297,8 +316,8 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * The members with this role in the group's current configuration, with the addresses that this node uses for them. Empty
-     * while this node does not serve the group.
+     * The members with this role in the group's current configuration, with the addresses that this node uses for them.
+     * Empty while this node does not serve the group.
      */
     public List<RaftPeer> peers(RaftPeerRole role) {
         return membership.peers(role);
@@ -310,8 +329,8 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Waits until {@code server} may be switched off: it has left the application's group, and the leader of the files confirms that it has
-     * left them too. Works on that server and on every other one. Changes nothing.
+     * Waits until {@code server} may be switched off: it has left the application's group, and the leader of the files
+     * confirms that it has left them too. Works on that server and on every other one. Changes nothing.
      *
      * <p>You need this call only before you stop a process for ever. A running server keeps serving the files for as
      * long as they need it, even if you remove the application's group there.
@@ -325,9 +344,9 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Lets this process bootstrap the file group, although its server first started without peers. Call this on one voter, and only if
-     * the application's group has never had files: otherwise a second, empty group begins. Has no effect if this server knows of a
-     * file group. Never blocks.
+     * Lets this process bootstrap the file group, although its server first started without peers. Call this on one
+     * voter, and only if the application's group has never had files: otherwise a second, empty group begins. Has no
+     * effect if this server knows of a file group. Never blocks.
      *
      * <p>Such a server never bootstraps by itself, because former members may have the files. Neither does a new server
      * if at least half of the voters in its {@code RaftGroup} have left. You need this call only if all voters are such
@@ -345,9 +364,10 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Ends the current round of the manifest. Only for programs that change voters with Ratis's own {@code setConfiguration}, and not
-     * with {@link #changeMembers}. Before they do, they wait until {@link #caughtUpIndex} has reached the returned index on more than
-     * half of the voters that stay. Blocks, also while a change that has expired is being repeated.
+     * Ends the current round of the manifest. Only for programs that change voters with Ratis's own
+     * {@code setConfiguration}, and not with {@link #changeMembers}. Before they do, they wait until
+     * {@link #caughtUpIndex} has reached the returned index on more than half of the voters that stay. Blocks, also
+     * while a change that has expired is being repeated.
      *
      * @return a log index that this node has applied and that includes the end of the round
      */
@@ -356,12 +376,13 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Ends an upgrade now: enables the newest log format of this build. Otherwise the leader does this a day after the last member
-     * was upgraded. Before that, every member can return to the older build; afterwards, none can. Does nothing if the format is
-     * enabled already.
+     * Ends an upgrade now: enables the newest log format of this build. Otherwise the leader does this a day after the
+     * last member was upgraded. Before that, every member can return to the older build; afterwards, none can. Does
+     * nothing if the format is enabled already.
      *
      * @return the newest enabled log format
-     * @throws IOException if a voter or a running listener does not understand the format, or the log does not accept the entry
+     * @throws IOException if a voter or a running listener does not understand the format, or the log does not accept
+     *     the entry
      */
     public int enableNewestFormat() throws IOException, InterruptedException {
         return upgrade.enableNow(absentListeners());
@@ -380,16 +401,19 @@ public final class ReplicatedGroup {
         return listeners;
     }
 
-    /** Returns the files that {@link #acceptManifestAsync} would remove. Call {@link FileReplication#awaitCurrent} first. */
+    /**
+     * Returns the files that {@link #acceptManifestAsync} would remove. Call {@link FileReplication#awaitCurrent}
+     * first.
+     */
     public Surplus surplus() throws StorageException {
         return localFiles().surplus();
     }
 
     /**
-     * Confirms that the manifest is right, although the files on this disk belong to another history or to a later state of this one.
-     * Only then does this node remove the {@link #surplus}. To keep those files, register them first with {@link
-     * FileReplication#registerTreeAsync}. Also ends the warning about a storage root that was replaced. Completes when this node has applied
-     * everything that is committed now and has recorded the confirmation.
+     * Confirms that the manifest is right, although the files on this disk belong to another history or to a later
+     * state of this one. Only then does this node remove the {@link #surplus}. To keep those files, register them first
+     * with {@link FileReplication#registerTreeAsync}. Also ends the warning about a storage root that was replaced.
+     * Completes when this node has applied everything that is committed now and has recorded the confirmation.
      */
     public CompletableFuture<Void> acceptManifestAsync() {
         Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(disks::acceptRoot, CompletionException::new);
@@ -417,16 +441,19 @@ public final class ReplicatedGroup {
         localFiles().unregistrable(prefix, each);
     }
 
-    /** The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage root that has vanished. */
+    /**
+     * The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage
+     * root that has vanished.
+     */
     public Optional<RaftHealth.Problem> raftProblem() {
         return ratis.problem().or(() -> health.diskProblem().filter(RaftHealth.Problem::needsRestart));
     }
 
     /**
-     * Prepares a planned stop, so that no work is lost. Stop putting files before you call this method. It waits
-     * for this node's puts and registrations, pauses serving and pulling, and waits for the current pulls and
-     * responses, at most {@code timeout} in all. Serving and pulling stay paused; see {@link #resumeServing} and {@link
-     * #resumePulling}. Until then, a put whose bytes another voter must fetch is rejected.
+     * Prepares a planned stop, so that no work is lost. Stop putting files before you call this method. It waits for
+     * this node's puts and registrations, pauses serving and pulling, and waits for the current pulls and responses, at
+     * most {@code timeout} in all. Serving and pulling stay paused; see {@link #resumeServing} and
+     * {@link #resumePulling}. Until then, a put whose bytes another voter must fetch is rejected.
      *
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */
@@ -435,9 +462,10 @@ public final class ReplicatedGroup {
     }
 
     /**
-     * Lets the commands of {@code fr} operate this group: {@code fr status --dir DIRECTORY}. Only this process's user and root can connect.
-     * Creates {@code control.socket}, which is closed with the group, and {@code control.properties}, which {@code fr member recover} reads.
-     * Each group needs its own directory, outside of its storage root. A {@link FileReplicationServer} makes this call itself. Blocks.
+     * Lets the commands of {@code fr} operate this group: {@code fr status --dir DIRECTORY}. Only this process's user
+     * and root can connect. Creates {@code control.socket}, which is closed with the group, and
+     * {@code control.properties}, which {@code fr member recover} reads. Each group needs its own directory, outside of
+     * its storage root. A {@link FileReplicationServer} makes this call itself. Blocks.
      *
      * @return false if the socket cannot be opened. A warning in the log has the reason
      */

@@ -28,8 +28,8 @@ import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * The values of {@link FileReplicationConfigKeys}, in the form that each part takes. They are read once for all groups of a server, before
- * anything is opened.
+ * The values of {@link FileReplicationConfigKeys}, in the form that each part takes. They are read once for all groups
+ * of a server, before anything is opened.
  *
  * @param maxPuts the number of puts of one group that may be in progress at once
  */

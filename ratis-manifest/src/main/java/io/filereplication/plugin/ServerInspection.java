@@ -103,7 +103,10 @@ final class ServerInspection {
         hasRegistry = true;
     }
 
-    /** Notes that the registry returns a state machine for {@code own}. Checks a group that comes after the start, and only logs. */
+    /**
+     * Notes that the registry returns a state machine for {@code own}. Checks a group that comes after the start, and
+     * only logs.
+     */
     void onRegistered(RaftGroupId group, @Nullable StateMachine own, StateMachine returned) {
         RaftServer server = accepted;
         if (server == null) {
@@ -124,8 +127,8 @@ final class ServerInspection {
     }
 
     /**
-     * Checks the server and its groups, and adds the addresses of the groups that the application has passed to the address book. Does
-     * nothing after a server has passed.
+     * Checks the server and its groups, and adds the addresses of the groups that the application has passed to the
+     * address book. Does nothing after a server has passed.
      *
      * @throws IllegalArgumentException with all mistakes, if a new group has one
      */
@@ -204,7 +207,10 @@ final class ServerInspection {
                 && !files.stateMachine().equals(division.getStateMachine());
     }
 
-    /** Checks the application's group, whose members a new file group will get. Returns true if a mistake must fail the start. */
+    /**
+     * Checks the application's group, whose members a new file group will get. Returns true if a mistake must fail the
+     * start.
+     */
     private boolean checkBeside(RaftServer server, RaftGroupId own, boolean hasServerMistake, Findings findings) {
         RaftServer.Division division = division(server, own);
         if (division == null ? !hasRegistry : !registered.containsKey(own)) {
@@ -226,7 +232,10 @@ final class ServerInspection {
         return hasServerMistake || ofGroup.hasMistake();
     }
 
-    /** Returns true if a mistake must fail the start: the group needs the plugin, has other members, and has never run with it. */
+    /**
+     * Returns true if a mistake must fail the start: the group needs the plugin, has other members, and has never run
+     * with it.
+     */
     private boolean checkGroup(RaftServer server, RaftGroupId id, @Nullable Registered machine, Findings findings) {
         GroupParts files = fileGroups.find(id);
         RaftServer.Division division = division(server, id);

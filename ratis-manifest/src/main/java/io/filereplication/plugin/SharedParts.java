@@ -33,7 +33,10 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.util.JavaUtils;
 
-/** The parts that all groups of a server share: settings, secrets, bandwidth, permits, connections, and threads. Closed after the groups. */
+/**
+ * The parts that all groups of a server share: settings, secrets, bandwidth, permits, connections, and threads. Closed
+ * after the groups.
+ */
 final class SharedParts implements AutoCloseable {
     /** Time between two checks of the secrets file. */
     private static final Duration SECRETS_INTERVAL = Duration.ofSeconds(1);
@@ -118,7 +121,10 @@ final class SharedParts implements AutoCloseable {
         }
     }
 
-    /** Creates one thread for each concurrent response. No response waits for a thread: an excess one runs on Ratis's thread. */
+    /**
+     * Creates one thread for each concurrent response. No response waits for a thread: an excess one runs on Ratis's
+     * thread.
+     */
     private static ThreadPoolExecutor newResponders(String name, int threads) {
         AtomicInteger created = new AtomicInteger();
         return new ThreadPoolExecutor(0, threads, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), task -> {
@@ -128,7 +134,10 @@ final class SharedParts implements AutoCloseable {
         });
     }
 
-    /** Checks the secrets regularly, so that even an idle node takes and logs each step of a rotation. Also closes unused connections. */
+    /**
+     * Checks the secrets regularly, so that even an idle node takes and logs each step of a rotation. Also closes
+     * unused connections.
+     */
     private void watchSecrets() {
         try {
             secretsThread.sleep(SECRETS_INTERVAL);

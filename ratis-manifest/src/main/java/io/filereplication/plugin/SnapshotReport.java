@@ -12,7 +12,9 @@ import org.apache.ratis.protocol.RaftGroupId;
 
 /** Reports the snapshot transfers of a server in the status and the metrics of its groups. Never blocks. */
 record SnapshotReport(SnapshotShipping shipping, OnDemandShipping onDemand, InstallSettingMismatch mismatch) {
-    /** Returns the source of a group's numbers. Its counters never decrease, even when Ratis closes the state machine. */
+    /**
+     * Returns the source of a group's numbers. Its counters never decrease, even when Ratis closes the state machine.
+     */
     Supplier<Numbers> numbers(RaftGroupId group) {
         AtomicReference<Numbers> last = new AtomicReference<>(Numbers.NONE);
         return () -> last.accumulateAndGet(

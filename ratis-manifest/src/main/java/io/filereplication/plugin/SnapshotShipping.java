@@ -33,8 +33,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Brings snapshots to the other members where Ratis does not: those of all state machines after {@code shipSnapshots()},
- * and those of the file groups if the application has switched Ratis's transfer off. Thread-safe.
+ * Brings snapshots to the other members where Ratis does not: those of all state machines after
+ * {@code shipSnapshots()}, and those of the file groups if the application has switched Ratis's transfer off.
+ * Thread-safe.
  */
 final class SnapshotShipping {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotShipping.class);

@@ -1,10 +1,10 @@
 /**
  * The entry points for embedders: {@code FileReplicationPlugin} adds file groups to an existing Ratis server, and
- * {@code FileReplicationNode} is a complete node. This package also reads the settings, and starts and closes the parts of each
- * group.
+ * {@code FileReplicationNode} is a complete node. This package also reads the settings, and starts and closes the parts
+ * of each group.
  *
- * <p>{@code SharedParts} exist once for each server. {@code GroupTable} opens a {@code GroupParts} for each group, which consists of
- * the layers {@code GroupRaft}, {@code GroupFiles} and {@code GroupStatus}.
+ * <p>{@code SharedParts} exist once for each server. {@code GroupTable} opens a {@code GroupParts} for each group,
+ * which consists of the layers {@code GroupRaft}, {@code GroupFiles} and {@code GroupStatus}.
  *
  * <p><b>Invariant:</b> all settings are checked before anything starts, and a failed start leaves nothing running.
  */

@@ -27,8 +27,8 @@ import org.apache.ratis.util.function.CheckedConsumer;
  *   current/recovery/*              move into place, raft-meta last
  * </pre>
  *
- * <p>Ratis does not open a directory without {@code raft-meta}, so no build starts with a mixture. {@link #finish} can be repeated after a
- * crash at any step. The directory itself stays, with its lock and the node's id.
+ * <p>Ratis does not open a directory without {@code raft-meta}, so no build starts with a mixture. {@link #finish} can
+ * be repeated after a crash at any step. The directory itself stays, with its lock and the node's id.
  */
 final class LogReplacement {
     static final String CURRENT = "current";
@@ -62,7 +62,10 @@ final class LogReplacement {
         return Files.exists(staged);
     }
 
-    /** Deletes the staged files unless they are committed. Otherwise a later loss of {@code raft-meta} would look like their commit. */
+    /**
+     * Deletes the staged files unless they are committed. Otherwise a later loss of {@code raft-meta} would look like
+     * their commit.
+     */
     void discard() throws IOException {
         if (hasStagedFiles() && !isUnfinished()) {
             Trees.delete(staged);
@@ -75,7 +78,10 @@ final class LogReplacement {
         return directory.resolve("before-recovery-" + index);
     }
 
-    /** The directory that gets the old log of an unfinished replacement. Reads the index from the new configuration, wherever it is by now. */
+    /**
+     * The directory that gets the old log of an unfinished replacement. Reads the index from the new configuration,
+     * wherever it is by now.
+     */
     Path lastAside() throws IOException {
         Path moved = current.resolve(CONFIGURATION);
         Path configuration = Files.exists(staged.resolve(CONFIGURATION)) ? staged.resolve(CONFIGURATION) : moved;
@@ -119,7 +125,9 @@ final class LogReplacement {
                 .build();
     }
 
-    /** Completes a committed replacement. {@code trust} gets the new snapshot, and writes its history into the journal. */
+    /**
+     * Completes a committed replacement. {@code trust} gets the new snapshot, and writes its history into the journal.
+     */
     void finish(CheckedConsumer<Path, IOException> trust) throws IOException {
         List<Path> snapshots = RaftDirectory.list(staged.resolve(SNAPSHOTS), "snapshot.*");
         if (!snapshots.isEmpty()) {

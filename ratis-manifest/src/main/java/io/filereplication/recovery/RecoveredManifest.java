@@ -14,9 +14,9 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * The entries with which the new history begins: those of the log, and the later changes in the journal. The journal is ahead of a log
- * that was damaged, lost or restored from a copy. Without these changes, the node would delete its newest files or replace them by older
- * versions.
+ * The entries with which the new history begins: those of the log, and the later changes in the journal. The journal is
+ * ahead of a log that was damaged, lost or restored from a copy. Without these changes, the node would delete its
+ * newest files or replace them by older versions.
  */
 final class RecoveredManifest {
     private final NavigableMap<FilePath, FileEntry> entries = new TreeMap<>();

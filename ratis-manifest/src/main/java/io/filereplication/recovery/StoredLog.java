@@ -34,8 +34,9 @@ import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.SizeInBytes;
 
 /**
- * The Raft directory of a stopped node: the newest undamaged snapshot, and all log entries that follow without a gap. Entries after the
- * commit index are applied too, because a follower learns of a commit later than the client does. Changes nothing on the disk.
+ * The Raft directory of a stopped node: the newest undamaged snapshot, and all log entries that follow without a gap.
+ * Entries after the commit index are applied too, because a follower learns of a commit later than the client does.
+ * Changes nothing on the disk.
  */
 final class StoredLog {
     private static final Pattern SNAPSHOT = Pattern.compile("snapshot\\.(\\d{1,18})_(\\d{1,18})");
@@ -58,7 +59,8 @@ final class StoredLog {
     /**
      * Reads the group's Raft directory, any part of which may be missing or damaged.
      *
-     * @throws IOException if an I/O operation fails, or if the log needs a newer build or has the state of an application's state machine
+     * @throws IOException if an I/O operation fails, or if the log needs a newer build or has the state of an
+     *     application's state machine
      */
     static StoredLog read(Path directory, GroupId group, SizeInBytes maxEntry) throws IOException {
         Optional<String> foreign = RaftDirectory.examine(directory, maxEntry).foreign();

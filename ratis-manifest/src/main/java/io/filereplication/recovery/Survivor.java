@@ -50,8 +50,8 @@ import org.jspecify.annotations.Nullable;
 /** The directories of a stopped member, locked against a start of the node. Not thread-safe. */
 public final class Survivor implements AutoCloseable {
     /**
-     * The new log begins this many entries after the old one. Other members may have had later entries, and a client that knows a version from
-     * those must not meet the same version with another content.
+     * The new log begins this many entries after the old one. Other members may have had later entries, and a client
+     * that knows a version from those must not meet the same version with another content.
      */
     static final long INDEX_GAP = 1_000_000;
 
@@ -77,7 +77,10 @@ public final class Survivor implements AutoCloseable {
         this.replacement = new LogReplacement(directory, afterStep);
     }
 
-    /** Touches nothing yet. {@code raft} contains the group's Raft directory. If {@code self} has no address, the log has it. */
+    /**
+     * Touches nothing yet. {@code raft} contains the group's Raft directory. If {@code self} has no address, the log
+     * has it.
+     */
     public Survivor(RaftPeer self, GroupId group, Path storageRoot, Path raft) {
         this(self, group, storageRoot, raft, () -> {});
     }
@@ -111,7 +114,10 @@ public final class Survivor implements AutoCloseable {
         }
     }
 
-    /** Reads the node's state, and replaces its log if {@code force} is true. {@code maxEntry} is the size of the largest log entry. */
+    /**
+     * Reads the node's state, and replaces its log if {@code force} is true. {@code maxEntry} is the size of the
+     * largest log entry.
+     */
     public Findings recover(ReplicationFilter filter, SizeInBytes maxEntry, boolean force) throws IOException {
         requireDirectory(
                 "Raft directory", directory.resolveSibling(".").normalize().toAbsolutePath());
@@ -236,7 +242,10 @@ public final class Survivor implements AutoCloseable {
                 cause);
     }
 
-    /** Returns the paths whose content is neither published nor kept. Compares sizes and the journal, and hashes no file. */
+    /**
+     * Returns the paths whose content is neither published nor kept. Compares sizes and the journal, and hashes no
+     * file.
+     */
     private List<FilePath> missing(Collection<FileEntry> entries, StoredJournal journal) throws StorageException {
         Map<FilePath, FileEntry> published = new HashMap<>();
         journal.published().forEach(entry -> published.put(entry.path(), entry));
@@ -257,8 +266,9 @@ public final class Survivor implements AutoCloseable {
     }
 
     /**
-     * Returns the kept files that are neither registered nor deleted. The quorum that holds a file need not be the quorum that has its log
-     * entry, so such a file can be the last copy of an acknowledged put. The collector would delete it.
+     * Returns the kept files that are neither registered nor deleted. The quorum that holds a file need not be the
+     * quorum that has its log entry, so such a file can be the last copy of an acknowledged put. The collector would
+     * delete it.
      */
     private Set<String> unclaimed(Collection<FileEntry> entries, StoredJournal journal) throws IOException {
         Set<String> names = new HashSet<>();

@@ -22,12 +22,18 @@ import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** The content of a request with its checksums: in memory, or on the disk as a put that is not committed. Not thread-safe. */
+/**
+ * The content of a request with its checksums: in memory, or on the disk as a put that is not committed. Not
+ * thread-safe.
+ */
 final class Body implements AutoCloseable {
     static final long MAX_FILE_BYTES = 5L << 30;
     /** Enough for 10,000 parts with their checksums, and for 1,000 long keys. */
     static final int MAX_DOCUMENT_BYTES = 4 << 20;
-    /** Documents up to this size need no budget, because the number of connections limits them. A read may not send more. */
+    /**
+     * Documents up to this size need no budget, because the number of connections limits them. A read may not send
+     * more.
+     */
     static final int SMALL_DOCUMENT_BYTES = 16 * 1024;
 
     /** Fewer bytes are hashed faster than they are handed to another thread. */

@@ -156,7 +156,9 @@ record Buckets(FileReplication files, Namespace namespace) {
                 object -> object.add("VersionId", "null").add("IsLatest", true).addOwner("Owner"));
     }
 
-    /** Returns the page after the request's continuation token, or after the key {@code marker} if there is no token. */
+    /**
+     * Returns the page after the request's continuation token, or after the key {@code marker} if there is no token.
+     */
     private Page readPage(Request request, String marker) throws S3Exception {
         UnaryOperator<String> encoding = encoding(request);
         int limit = Math.min(request.number("max-keys", Namespace.MAX_PAGE), Namespace.MAX_PAGE);
@@ -209,7 +211,9 @@ record Buckets(FileReplication files, Namespace namespace) {
             return xml;
         }
 
-        /** Adds an {@code element} for each object, which {@code addDetails} completes, and then the common prefixes. */
+        /**
+         * Adds an {@code element} for each object, which {@code addDetails} completes, and then the common prefixes.
+         */
         Xml addItems(Xml xml, String element, Consumer<Xml> addDetails) {
             for (Namespace.Item item : items) {
                 if (!item.isPrefix()) {

@@ -44,7 +44,9 @@ final class Conditions {
         return request.header("if-match") != null || request.header("if-none-match") != null;
     }
 
-    /** Throws unless a write may replace or delete {@code present}. The caller makes its change expect the same entry. */
+    /**
+     * Throws unless a write may replace or delete {@code present}. The caller makes its change expect the same entry.
+     */
     static void requireForWrite(Request request, @Nullable FileEntry present) throws S3Exception {
         String match = request.header("if-match");
         if (match != null && present == null) {

@@ -31,8 +31,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One client's connection. Runs its requests one after another, each as an {@link S3Exchange}, and closes the connection if the client is
- * idle or too slow. A client that closes only its own side still gets its replies. Only the connection's event loop calls this class.
+ * One client's connection. Runs its requests one after another, each as an {@link S3Exchange}, and closes the
+ * connection if the client is idle or too slow. A client that closes only its own side still gets its replies. Only the
+ * connection's event loop calls this class.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
 final class Connection extends ChannelInboundHandlerAdapter implements S3Exchange.Events {
@@ -45,10 +46,15 @@ final class Connection extends ChannelInboundHandlerAdapter implements S3Exchang
 
     /** A client must receive this many bytes in each timeout, on average. That is 4 KiB/s by default. */
     private static final int RECEIVED_BYTES_PER_TIMEOUT = 240 * 1024;
-    /** The socket's buffers hide the progress of a client, who may have to read megabytes before the next write is possible. */
+    /**
+     * The socket's buffers hide the progress of a client, who may have to read megabytes before the next write is
+     * possible.
+     */
     private static final int MAX_UNREAD_BYTES = 4 << 20;
 
-    /** A client that has closed its side may be gone, so its request waits only this long for bytes from other nodes. */
+    /**
+     * A client that has closed its side may be gone, so its request waits only this long for bytes from other nodes.
+     */
     private static final int HALF_CLOSED_TICKS = 2;
 
     /**
@@ -92,8 +98,9 @@ final class Connection extends ChannelInboundHandlerAdapter implements S3Exchang
     }
 
     /**
-     * Holds back the TLS records that follow a complete request, until its reply is sent. The next record may be {@code close_notify}, after which
-     * the native engine, and every engine with TLS 1.2, sends nothing. Unlike {@code SslContext.newHandler}, this handler decodes one record at a time.
+     * Holds back the TLS records that follow a complete request, until its reply is sent. The next record may be
+     * {@code close_notify}, after which the native engine, and every engine with TLS 1.2, sends nothing. Unlike
+     * {@code SslContext.newHandler}, this handler decodes one record at a time.
      */
     final class Tls extends SslHandler {
         Tls(SSLEngine engine) {

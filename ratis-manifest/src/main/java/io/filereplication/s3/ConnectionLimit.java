@@ -7,8 +7,9 @@ import java.util.Set;
 import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 
 /**
- * Limits the connections of an endpoint. Connections that have not sent a valid signature yet have their own limit, and a new one displaces
- * the oldest. A client without a key therefore cannot occupy the places of clients with keys. Thread-safe.
+ * Limits the connections of an endpoint. Connections that have not sent a valid signature yet have their own limit, and
+ * a new one displaces the oldest. A client without a key therefore cannot occupy the places of clients with keys.
+ * Thread-safe.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // Closing does not fail.
 final class ConnectionLimit {
@@ -38,7 +39,10 @@ final class ConnectionLimit {
         }
     }
 
-    /** Records that {@code channel} has sent a valid signature. Throws if too many connections have, or if it was displaced. */
+    /**
+     * Records that {@code channel} has sent a valid signature. Throws if too many connections have, or if it was
+     * displaced.
+     */
     synchronized void admit(Channel channel) throws S3Exception {
         if (signed.size() < maxSigned && unsigned.remove(channel)) {
             signed.add(channel);

@@ -8,7 +8,8 @@ import java.util.HexFormat;
  * The ETag of an object. The attribute of its file is {@code content}, followed by {@code value}.
  *
  * @param value without quotes: an MD5, and after a multipart upload {@code -} and the number of parts
- * @param content eight hexadecimal digits of the file's SHA-256 or size. An ETag is ignored if a program has copied it to other content
+ * @param content eight hexadecimal digits of the file's SHA-256 or size. An ETag is ignored if a program has copied it
+ *     to other content
  */
 record ETag(String value, String content) {
     static final String ATTRIBUTE = "s3.etag";

@@ -85,7 +85,10 @@ final class HostNames {
         return resolved;
     }
 
-    /** Returns true for a request such as {@code PUT /}, which can only mean a bucket in the host name, even one that does not exist. */
+    /**
+     * Returns true for a request such as {@code PUT /}, which can only mean a bucket in the host name, even one that
+     * does not exist.
+     */
     private static boolean needsBucket(Request request) {
         return request.path().equals("/") && Operation.of(request) != Operation.LIST_BUCKETS;
     }
@@ -100,8 +103,8 @@ final class HostNames {
     }
 
     /**
-     * Returns a sentence for the errors of a resolved request whose client probably means a bucket in the host name, or else the empty
-     * text. Logs the first such sentence.
+     * Returns a sentence for the errors of a resolved request whose client probably means a bucket in the host name, or
+     * else the empty text. Logs the first such sentence.
      */
     String advice(Request request, Predicate<String> isBucket) {
         String host = nameOf(request.header("host"));

@@ -33,7 +33,8 @@ import org.slf4j.LoggerFactory;
  * buckets = sales, stock
  * </pre>
  *
- * <p>An unknown setting is an error, because a mistyped restriction would grant full access. Errors never quote the file.
+ * <p>An unknown setting is an error, because a mistyped restriction would grant full access. Errors never quote the
+ * file.
  */
 final class KeysFile {
     private static final Logger LOG = LoggerFactory.getLogger(KeysFile.class);
@@ -52,7 +53,10 @@ final class KeysFile {
     private static final Pattern PROFILE = Pattern.compile("\\[(.*]|[^]]*+]\\s*+[#;].*)");
     private static final Pattern QUOTED = Pattern.compile("(?:\"([^\"]*+)\"|'([^']*+)')(?:\\s*+[#;].*)?");
     private static final Pattern COMMENT = Pattern.compile("\\s[#;]");
-    /** Characters of patterns, comments and other syntaxes. A directory may have them, but a list with them is a mistake. */
+    /**
+     * Characters of patterns, comments and other syntaxes. A directory may have them, but a list with them is a
+     * mistake.
+     */
     private static final Pattern NO_BUCKET = Pattern.compile("[*?#;\"'\\[\\]]");
     /** No-break spaces and the like, which come with a copy from a web page. */
     private static final Pattern INVISIBLE = Pattern.compile("[\\p{Z}\\p{Cf}&&[^ \\ufeff]]");
@@ -80,8 +84,8 @@ final class KeysFile {
     }
 
     /**
-     * Reads the file again. If it has become invalid, the old keys stay in use. A new text is used when two reads have seen it, because a
-     * half-written profile can lack its restrictions. Blocks; only one thread may call this.
+     * Reads the file again. If it has become invalid, the old keys stay in use. A new text is used when two reads have
+     * seen it, because a half-written profile can lack its restrictions. Blocks; only one thread may call this.
      */
     void reload() {
         try {

@@ -24,10 +24,11 @@ import java.util.zip.Inflater;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The content headers and the {@code x-amz-meta-} headers of an object, and their form as attributes of its file. Immutable.
+ * The content headers and the {@code x-amz-meta-} headers of an object, and their form as attributes of its file.
+ * Immutable.
  *
- * <p>A file has only 16 short attributes, so the headers become lines of one text, which is cut into {@code s3.0}, {@code s3.1} and so on.
- * The content type has the empty name, and {@code +} stands for {@code x-amz-meta-}:
+ * <p>A file has only 16 short attributes, so the headers become lines of one text, which is cut into {@code s3.0},
+ * {@code s3.1} and so on. The content type has the empty name, and {@code +} stands for {@code x-amz-meta-}:
  *
  * <pre>
  * :text/csv
@@ -35,8 +36,8 @@ import org.jspecify.annotations.Nullable;
  * +mtime:1767225600
  * </pre>
  *
- * <p>S3's 2 KB of metadata leave no space for the ETag. A text that is too long is therefore deflated, and stored in {@code s3.z0},
- * {@code s3.z1} and so on, with seven bits in each character.
+ * <p>S3's 2 KB of metadata leave no space for the ETag. A text that is too long is therefore deflated, and stored in
+ * {@code s3.z0}, {@code s3.z1} and so on, with seven bits in each character.
  *
  * @param packed the attributes that contain the headers
  */
@@ -232,9 +233,9 @@ record Metadata(Map<String, String> packed) {
     }
 
     /**
-     * Returns the attributes of an object that replaces {@code previous}. The attributes of other programs stay, because filters depend on
-     * them; a copy also gets {@code copied}. A file keeps its creation time if it is written again with the same content, so the
-     * time is stored whenever the content may be the same.
+     * Returns the attributes of an object that replaces {@code previous}. The attributes of other programs stay,
+     * because filters depend on them; a copy also gets {@code copied}. A file keeps its creation time if it is written
+     * again with the same content, so the time is stored whenever the content may be the same.
      */
     Attributes attributes(ETag etag, Map<String, String> copied, @Nullable FileEntry previous, Instant now)
             throws S3Exception {

@@ -31,10 +31,10 @@ import org.slf4j.LoggerFactory;
 /**
  * The manifest as buckets and keys. Thread-safe.
  *
- * <p>Each request begins with {@link #awaitCurrent}. Every later read of the manifest therefore shows a state that the group had during
- * the request, so a 404 or a 412 from such a read is linearizable. A write that depends on a read expects the entry that was read, and is
- * {@linkplain #untilDecided decided again} if the log rejects it. Only a small PUT without conditions {@linkplain #commitIf waits later},
- * beside the replication of its bytes.
+ * <p>Each request begins with {@link #awaitCurrent}. Every later read of the manifest therefore shows a state that the
+ * group had during the request, so a 404 or a 412 from such a read is linearizable. A write that depends on a read
+ * expects the entry that was read, and is {@linkplain #untilDecided decided again} if the log rejects it. Only a small
+ * PUT without conditions {@linkplain #commitIf waits later}, beside the replication of its bytes.
  */
 final class Namespace {
     static final int MAX_PAGE = 1_000;
@@ -42,12 +42,18 @@ final class Namespace {
     /** A page ends early when its keys are this long together, so that a small request gets no huge reply. */
     static final int MAX_PAGE_CHARS = 256 * 1024;
 
-    /** Like any marker, this file makes every node keep Last-Modified from going back. {@code client.S3Files} has that rule. */
+    /**
+     * Like any marker, this file makes every node keep Last-Modified from going back. {@code client.S3Files} has that
+     * rule.
+     */
     private static final FilePath SERVED = FilePath.of(FilePath.HIDDEN_PREFIX + "s3/served");
 
     private static final Logger LOG = LoggerFactory.getLogger(Namespace.class);
     private static final int NOTE_RETRY_MILLIS = 60_000;
-    /** Requests wait until the node has been without a quorum for this long, and from then on only for {@link #MIN_QUORUM_MILLIS}. */
+    /**
+     * Requests wait until the node has been without a quorum for this long, and from then on only for
+     * {@link #MIN_QUORUM_MILLIS}.
+     */
     private static final long QUORUM_MILLIS = 10_000;
 
     private static final long MIN_QUORUM_MILLIS = 1_000;
@@ -76,7 +82,10 @@ final class Namespace {
         return orNoQuorum(wait);
     }
 
-    /** Commits and closes a change that was made without {@link #awaitCurrent}. Without a quorum, it fails like that method and has no effect. */
+    /**
+     * Commits and closes a change that was made without {@link #awaitCurrent}. Without a quorum, it fails like that
+     * method and has no effect.
+     */
     CompletableFuture<List<FileEntry>> commitIf(FileChange change, BooleanSupplier condition) {
         CompletableFuture<Void> wait = beginWait();
         CompletableFuture<List<FileEntry>> commit =
@@ -107,7 +116,10 @@ final class Namespace {
         return wait.exceptionallyCompose(failure -> CompletableFuture.failedFuture(S3Exception.noQuorum()));
     }
 
-    /** Runs {@code attempt} on this thread, and again on {@code pool} after each conflict. An unknown outcome is never retried. */
+    /**
+     * Runs {@code attempt} on this thread, and again on {@code pool} after each conflict. An unknown outcome is never
+     * retried.
+     */
     <T> CompletableFuture<T> untilDecided(Executor pool, Workers.Step<T> attempt) {
         return untilDecided(pool, attempt, MAX_ATTEMPTS);
     }
@@ -142,8 +154,8 @@ final class Namespace {
     }
 
     /**
-     * Runs a delete like {@link #untilDecided}. A bucket that exists only by its files gets a marker first, so that it stays. That is a
-     * change of its own and may fail, because a delete must work on a full disk.
+     * Runs a delete like {@link #untilDecided}. A bucket that exists only by its files gets a marker first, so that it
+     * stays. That is a change of its own and may fail, because a delete must work on a full disk.
      */
     CompletableFuture<Reply> keepingBucket(String bucket, Workers.Step<Reply> delete) throws S3Exception {
         FilePath marker = new ObjectName(bucket, "").path();
@@ -182,7 +194,10 @@ final class Namespace {
         return entry;
     }
 
-    /** Returns the entry that {@code request} would replace. Throws if a condition fails, or if {@code path} cannot be a file. */
+    /**
+     * Returns the entry that {@code request} would replace. Throws if a condition fails, or if {@code path} cannot be a
+     * file.
+     */
     @Nullable
     FileEntry replaceable(Request request, FilePath path) throws S3Exception {
         FileEntry present = files.get(path);
@@ -206,7 +221,10 @@ final class Namespace {
                 + quote(below.value()) + ": delete one of them, or choose another key");
     }
 
-    /** Commits {@code change}. If the request has conditions, the log decides whether {@code path} still has {@code present}. */
+    /**
+     * Commits {@code change}. If the request has conditions, the log decides whether {@code path} still has
+     * {@code present}.
+     */
     static CompletableFuture<FileEntry> commit(
             FileChange change, Request request, FilePath path, @Nullable FileEntry present) {
         if (Conditions.areInWrite(request)) {

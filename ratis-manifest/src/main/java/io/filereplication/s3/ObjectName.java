@@ -8,12 +8,13 @@ import io.filereplication.InvalidFilePathException;
 import io.filereplication.s3.S3Exception.Code;
 
 /**
- * A bucket and a key, and the file that stores the object. The key {@code 2026/a} in the bucket {@code sales} is the file {@code
- * sales/2026/a}.
+ * A bucket and a key, and the file that stores the object. The key {@code 2026/a} in the bucket {@code sales} is the
+ * file {@code sales/2026/a}.
  *
- * <p>No file's path ends with a slash. The <i>markers</i> of a created bucket and of a key such as {@code 2026/} are therefore the files
- * {@code .s3-markers/sales/_} and {@code .s3-markers/sales/_2026/_}: each {@code /} becomes {@code /_}, which keeps the order of the keys.
- * Backups have the markers, and programs that read a bucket's directory do not see them.
+ * <p>No file's path ends with a slash. The <i>markers</i> of a created bucket and of a key such as {@code 2026/} are
+ * therefore the files {@code .s3-markers/sales/_} and {@code .s3-markers/sales/_2026/_}: each {@code /} becomes
+ * {@code /_}, which keeps the order of the keys. Backups have the markers, and programs that read a bucket's directory
+ * do not see them.
  *
  * @param key empty for the bucket itself
  */

@@ -24,14 +24,20 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
 
     private static final int MAX_POLLS = 300;
 
-    /** Work that needs the bytes of exactly {@code entry}. Throws {@link FileNotLocalException} before it has any effect. */
+    /**
+     * Work that needs the bytes of exactly {@code entry}. Throws {@link FileNotLocalException} before it has any
+     * effect.
+     */
     @FunctionalInterface
     interface Use {
         CompletableFuture<Reply> of(FileEntry entry)
                 throws S3Exception, IOException, StorageException, InterruptedException;
     }
 
-    /** Runs {@code use} with the object. If the bytes are not here, waits without a thread, and runs it again on {@code pool}. */
+    /**
+     * Runs {@code use} with the object. If the bytes are not here, waits without a thread, and runs it again on
+     * {@code pool}.
+     */
     CompletableFuture<Reply> whenLocal(ObjectName name, Executor pool, OperationDispatcher.Caller caller, Use use) {
         return whenLocal(name, pool, caller, use, 0);
     }
@@ -64,7 +70,10 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
         });
     }
 
-    /** The newest version of a hot object may never be here, so the first one that arrives after the request began will do. */
+    /**
+     * The newest version of a hot object may never be here, so the first one that arrives after the request began will
+     * do.
+     */
     CompletableFuture<Reply> get(Request request, OperationDispatcher.Caller caller) {
         CompletableFuture<FileEntry> first = new CompletableFuture<>();
         CompletableFuture<Reply> reply = whenLocal(ObjectName.of(request), workers.reading, caller, newest -> {
@@ -94,7 +103,10 @@ record ObjectReads(FileReplication files, Namespace namespace, Workers workers) 
         return new Reply(head.status(), head.headers(), readAtOnce(entry, range), null, Range.NONE).now();
     }
 
-    /** Reads a few bytes on this thread. {@link ReplySender} would wake one worker to read them, and another to close the file. */
+    /**
+     * Reads a few bytes on this thread. {@link ReplySender} would wake one worker to read them, and another to close
+     * the file.
+     */
     private ByteBuffer readAtOnce(FileEntry entry, Range range) throws IOException, StorageException {
         ByteBuffer bytes = ByteBuffer.allocate((int) range.sizeBytes());
         if (bytes.hasRemaining()) {

@@ -25,7 +25,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * PutObject, CopyObject, DeleteObject and DeleteObjects. Each is one change. Thread-safe.
  *
- * <p>CopyObject replies before the second file exists, because the hard links of a quorum already make the object durable and readable.
+ * <p>CopyObject replies before the second file exists, because the hard links of a quorum already make the object
+ * durable and readable.
  */
 record ObjectWrites(
         FileReplication files, Namespace namespace, ObjectReads reads, Workers workers, InstantSource clock) {
@@ -64,9 +65,9 @@ record ObjectWrites(
     }
 
     /**
-     * Like {@link #put} for a request without conditions that has not waited for the current manifest, and whose body is in memory. The put
-     * depends on its bucket, and on the entry that it replaces, whose attributes and time it respects. If a newer state changes either, or the put is
-     * rejected, the request begins again like any other.
+     * Like {@link #put} for a request without conditions that has not waited for the current manifest, and whose body
+     * is in memory. The put depends on its bucket, and on the entry that it replaces, whose attributes and time it
+     * respects. If a newer state changes either, or the put is rejected, the request begins again like any other.
      */
     CompletableFuture<Reply> putUnpolled(Request request, Body body) throws S3Exception, StorageException {
         FilePath path = ObjectName.of(request).newPath();

@@ -10,8 +10,8 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * The supported operations, and the requests that select them. A request with a parameter that its operation does not list is {@link
- * #UNKNOWN}, so {@code PUT /bucket/key?tagging} is never a PutObject.
+ * The supported operations, and the requests that select them. A request with a parameter that its operation does not
+ * list is {@link #UNKNOWN}, so {@code PUT /bucket/key?tagging} is never a PutObject.
  */
 enum Operation {
     LIST_BUCKETS("GET", Target.SERVICE, "", "prefix max-buckets continuation-token bucket-region"),
@@ -68,7 +68,9 @@ enum Operation {
 
     static final String COPY_SOURCE = "x-amz-copy-source";
 
-    /** The {@code x-amz-} headers that a write may have. Any other may ask for something that we would silently omit. */
+    /**
+     * The {@code x-amz-} headers that a write may have. Any other may ask for something that we would silently omit.
+     */
     private static final Pattern SUPPORTED =
             Pattern.compile("x-amz-(meta-.*|algorithm|credential|date|expires|signature"
                     + "|signedheaders|security-token|content-sha256|decoded-content-length|trailer|sdk-checksum-algorithm"

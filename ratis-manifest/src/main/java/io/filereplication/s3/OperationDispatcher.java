@@ -7,7 +7,10 @@ import java.time.InstantSource;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
-/** Runs each operation with the class that implements it. All requests are authenticated, authorized and supported. Thread-safe. */
+/**
+ * Runs each operation with the class that implements it. All requests are authenticated, authorized and supported.
+ * Thread-safe.
+ */
 final class OperationDispatcher {
     private final FileReplication files;
     private final Workers workers;
@@ -23,7 +26,10 @@ final class OperationDispatcher {
         /** Returns true if the connection is closed, or the client has probably left. */
         boolean isAbandoned();
 
-        /** Throws if the key was revoked or restricted meanwhile. An operation that can take long calls this just before its commit. */
+        /**
+         * Throws if the key was revoked or restricted meanwhile. An operation that can take long calls this just before
+         * its commit.
+         */
         void requireAllowed() throws S3Exception;
     }
 
@@ -38,7 +44,10 @@ final class OperationDispatcher {
         this.uploads = new Uploads(files, namespace, reads, cleaner, workers, clock);
     }
 
-    /** Returns true if a PutObject without conditions may skip {@link #awaitCurrent}. Its body must then stay in memory. Never blocks. */
+    /**
+     * Returns true if a PutObject without conditions may skip {@link #awaitCurrent}. Its body must then stay in memory.
+     * Never blocks.
+     */
     boolean mayPutUnpolled(Request request) {
         return writes.seemsToAccept(request);
     }

@@ -21,12 +21,15 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decodes and verifies the body of a request: its length, its signatures and its checksums. Every body passes this class, and an
- * operation runs only after {@link #end}. Not thread-safe.
+ * Decodes and verifies the body of a request: its length, its signatures and its checksums. Every body passes this
+ * class, and an operation runs only after {@link #end}. Not thread-safe.
  */
 final class PayloadVerifier {
     private static final Pattern SHA256 = Pattern.compile("\\p{XDigit}{64}");
-    /** The SDK for JavaScript puts the CRC-32 of no bytes into each presigned URL, whatever the body will be. S3 ignores it. */
+    /**
+     * The SDK for JavaScript puts the CRC-32 of no bytes into each presigned URL, whatever the body will be. S3 ignores
+     * it.
+     */
     private static final String CRC32_OF_EMPTY = "AAAAAA==";
 
     /** The length of the content, or -1 if the client does not know it. */

@@ -21,7 +21,9 @@ import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Reads keys and certificates as {@code openssl} and certbot write them. Other blocks and text in a file are ignored. */
+/**
+ * Reads keys and certificates as {@code openssl} and certbot write them. Other blocks and text in a file are ignored.
+ */
 final class PemFiles {
     private static final Pattern KEY = Pattern.compile("-----BEGIN (RSA |EC )?PRIVATE KEY-----([^-]+)-----END");
     private static final Pattern CERTIFICATE = Pattern.compile("-----BEGIN CERTIFICATE-----([^-]+)-----END");
@@ -45,7 +47,10 @@ final class PemFiles {
         return chain;
     }
 
-    /** Reads PKCS #8, and the older forms of RSA and EC keys. Java needs those wrapped, with the algorithm of the certificate. */
+    /**
+     * Reads PKCS #8, and the older forms of RSA and EC keys. Java needs those wrapped, with the algorithm of the
+     * certificate.
+     */
     static PrivateKey key(Path file, PublicKey certified) throws IOException, GeneralSecurityException {
         Matcher block = KEY.matcher(Files.readString(file, ISO_8859_1));
         if (!block.find()) {

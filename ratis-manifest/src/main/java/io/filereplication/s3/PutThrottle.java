@@ -9,14 +9,17 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Rejects new puts while the node is behind with earlier ones. It judges by the wait and not by the number, so a burst on a fast node passes. Only small
- * puts are timed, because the time of a large one depends on its size. Thread-safe.
+ * Rejects new puts while the node is behind with earlier ones. It judges by the wait and not by the number, so a burst
+ * on a fast node passes. Only small puts are timed, because the time of a large one depends on its size. Thread-safe.
  */
 final class PutThrottle {
     static final int MAX_TIMED_BYTES = 1 << 20;
     /** Longer than an election. */
     private static final Duration LATE = Duration.ofSeconds(5);
-    /** The node is behind if this many puts are late. It then takes as many others, because the late ones may wait for a member that only they need. */
+    /**
+     * The node is behind if this many puts are late. It then takes as many others, because the late ones may wait for a
+     * member that only they need.
+     */
     static final int MAX_PUTS = 16;
 
     private final InstantSource clock;

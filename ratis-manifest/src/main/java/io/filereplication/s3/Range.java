@@ -17,7 +17,10 @@ record Range(long start, long sizeBytes) {
     /** HTTP allows any case in the unit, and empty elements in a list. */
     private static final Pattern FORM = Pattern.compile("(?i)bytes=[, \t]*+(\\d*+)-(\\d*+)[, \t]*+");
 
-    /** Parses the header {@code Range}. Returns null for a header that HTTP lets us ignore, such as one with several ranges. */
+    /**
+     * Parses the header {@code Range}. Returns null for a header that HTTP lets us ignore, such as one with several
+     * ranges.
+     */
     static @Nullable Range parse(String header, long objectBytes) throws S3Exception {
         Matcher form = FORM.matcher(header);
         if (!form.matches() || (form.group(1).isEmpty() && form.group(2).isEmpty())) {

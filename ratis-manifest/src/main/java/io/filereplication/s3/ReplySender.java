@@ -27,8 +27,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sends one reply. A file is sent piece by piece: a worker reads the next piece when the network has taken the previous one. Only the
- * connection's event loop calls this class.
+ * Sends one reply. A file is sent piece by piece: a worker reads the next piece when the network has taken the previous
+ * one. Only the connection's event loop calls this class.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
 final class ReplySender {
@@ -61,7 +61,10 @@ final class ReplySender {
         this.sending = sending;
     }
 
-    /** Runs {@code task} on the event loop. After the loop has ended, runs it here, because it releases files and buffers. */
+    /**
+     * Runs {@code task} on the event loop. After the loop has ended, runs it here, because it releases files and
+     * buffers.
+     */
     static void onLoop(Channel channel, Runnable task) {
         try {
             channel.eventLoop().execute(task);
@@ -79,7 +82,10 @@ final class ReplySender {
         channel.writeAndFlush(new DefaultFullHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.CONTINUE));
     }
 
-    /** Sends the status 200 and the beginning of a document, or one more blank. The result or the error follows in the same body. */
+    /**
+     * Sends the status 200 and the beginning of a document, or one more blank. The result or the error follows in the
+     * same body.
+     */
     void sendBlank() {
         if (!hasBegun) {
             HttpResponse head = head(200, Map.of("content-type", "application/xml", "transfer-encoding", "chunked"));

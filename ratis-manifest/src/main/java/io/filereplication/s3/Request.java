@@ -149,7 +149,9 @@ record Request(
         return decode(text.replace('+', ' '));
     }
 
-    /** Decodes percent-encoded UTF-8. Malformed text is rejected, because a replacement character would change a key. */
+    /**
+     * Decodes percent-encoded UTF-8. Malformed text is rejected, because a replacement character would change a key.
+     */
     static String decode(String text) throws S3Exception {
         ByteBuffer bytes = ByteBuffer.allocate(text.length());
         try {

@@ -44,8 +44,8 @@ import org.apache.ratis.thirdparty.io.netty.util.concurrent.DefaultThreadFactory
 import org.jspecify.annotations.Nullable;
 
 /**
- * Serves the files of a group with Amazon's S3 protocol. The file {@code sales/2026/a.parquet} is the key {@code 2026/a.parquet} in the
- * bucket {@code sales}. docs/s3.md lists the operations and the limits.
+ * Serves the files of a group with Amazon's S3 protocol. The file {@code sales/2026/a.parquet} is the key
+ * {@code 2026/a.parquet} in the bucket {@code sales}. docs/s3.md lists the operations and the limits.
  *
  * <pre>{@code
  * InetSocketAddress address = new InetSocketAddress("127.0.0.1", 9000);
@@ -128,7 +128,8 @@ public final class S3Endpoint implements AutoCloseable {
      * Begins the settings of an endpoint.
      *
      * @param address port 0 means any free port
-     * @param keys a file in the format of {@code ~/.aws/credentials} that other users cannot read. It is read again when it changes
+     * @param keys a file in the format of {@code ~/.aws/credentials} that other users cannot read. It is read again
+     *     when it changes
      */
     public static Builder newBuilder(FileReplication files, InetSocketAddress address, Path keys) {
         return new Builder(files, address, keys);
@@ -139,7 +140,10 @@ public final class S3Endpoint implements AutoCloseable {
         return address;
     }
 
-    /** Says in a sentence why the endpoint does not work as configured: its file of keys has become invalid. Never blocks. */
+    /**
+     * Says in a sentence why the endpoint does not work as configured: its file of keys has become invalid. Never
+     * blocks.
+     */
     public Optional<String> problem() {
         return shared.keys().problem();
     }
@@ -148,7 +152,10 @@ public final class S3Endpoint implements AutoCloseable {
         return shared.operations().sweep();
     }
 
-    /** Stops listening, and closes all connections. A write that has no reply yet may still take effect. Blocks. Idempotent. */
+    /**
+     * Stops listening, and closes all connections. A write that has no reply yet may still take effect. Blocks.
+     * Idempotent.
+     */
     @Override
     public void close() {
         timer.shutdown();
@@ -184,8 +191,8 @@ public final class S3Endpoint implements AutoCloseable {
         }
 
         /**
-         * Sets the host names of the endpoint, such as {@code s3.example.com}. {@code BUCKET.s3.example.com} then addresses a bucket, as
-         * most SDKs expect.
+         * Sets the host names of the endpoint, such as {@code s3.example.com}. {@code BUCKET.s3.example.com} then
+         * addresses a bucket, as most SDKs expect.
          *
          * @throws IllegalArgumentException if an element is no host name
          */
@@ -194,15 +201,18 @@ public final class S3Endpoint implements AutoCloseable {
             return this;
         }
 
-        /** Allows plain HTTP beyond loopback. Anybody on the network can then read the objects in transit, and repeat requests. */
+        /**
+         * Allows plain HTTP beyond loopback. Anybody on the network can then read the objects in transit, and repeat
+         * requests.
+         */
         public Builder setInsecure(boolean insecure) {
             isInsecure = insecure;
             return this;
         }
 
         /**
-         * Reports each reply with S3's name of its operation, or {@code Unknown}, and its HTTP status. The listener runs on network
-         * threads, and must not block or throw.
+         * Reports each reply with S3's name of its operation, or {@code Unknown}, and its HTTP status. The listener
+         * runs on network threads, and must not block or throw.
          */
         public Builder setReplyListener(ObjIntConsumer<String> listener) {
             replies = Objects.requireNonNull(listener, "listener");
@@ -277,7 +287,9 @@ public final class S3Endpoint implements AutoCloseable {
             }
         }
 
-        /** Connects to {@code tls} in memory, because only a handshake fails if the key belongs to another certificate. */
+        /**
+         * Connects to {@code tls} in memory, because only a handshake fails if the key belongs to another certificate.
+         */
         private static void tryHandshake(SslContext tls, @Nullable SslProvider provider) throws SSLException {
             SslContext trusting = SslContextBuilder.forClient()
                     .sslProvider(provider)

@@ -11,7 +11,10 @@ import java.util.Locale;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.stream.Collectors;
 
-/** A request that fails with one of S3's errors. The message is one sentence with the way out, and is sent to the client. */
+/**
+ * A request that fails with one of S3's errors. The message is one sentence with the way out, and is sent to the
+ * client.
+ */
 final class S3Exception extends Exception {
     private static final long serialVersionUID = 1L;
     private static final int MAX_QUOTED_CHARS = 200;
@@ -103,7 +106,10 @@ final class S3Exception extends Exception {
         return code;
     }
 
-    /** Converts a failure of {@link FileReplication}. Messages about the disk name local paths, so the client does not get them. */
+    /**
+     * Converts a failure of {@link FileReplication}. Messages about the disk name local paths, so the client does not
+     * get them.
+     */
     static S3Exception of(Throwable failure) {
         Throwable cause = Workers.cause(failure);
         if (cause instanceof S3Exception known) {

@@ -28,12 +28,14 @@ import org.slf4j.LoggerFactory;
  * <ol>
  *   <li>{@link #begin} verifies the signature, and waits until the manifest is current. Only then is it known which
  *       bucket a host name means. A small PUT without conditions waits later, with the other puts of its batch.
- *   <li>A worker passes the bytes that have arrived through {@link PayloadVerifier}, and returns. So no thread waits for a client.
+ *   <li>A worker passes the bytes that have arrived through {@link PayloadVerifier}, and returns. So no thread waits
+ *       for a client.
  *   <li>After the last bytes are verified, the worker runs the operation.
  *   <li>{@link ReplySender} sends the result.
  * </ol>
  *
- * <p>Only the connection's event loop calls this class, except through its two interfaces. At most one worker at a time uses the payload and the body.
+ * <p>Only the connection's event loop calls this class, except through its two interfaces. At most one worker at a time
+ * uses the payload and the body.
  */
 @SuppressWarnings("FutureReturnValueIgnored") // A failed write closes the connection.
 final class S3Exchange implements OperationDispatcher.Caller, XmlMemoryLimit.Holder {
@@ -45,12 +47,18 @@ final class S3Exchange implements OperationDispatcher.Caller, XmlMemoryLimit.Hol
     private static final int PIECE_BYTES = 256;
     /** A conditional put up to this size stays in memory, so that it can be committed again after a conflict. */
     private static final int MAX_REPEATABLE_BYTES = 1 << 20;
-    /** A put without conditions up to this size stays in memory, and needs no poll of its own. A larger body costs more than the poll. */
+    /**
+     * A put without conditions up to this size stays in memory, and needs no poll of its own. A larger body costs more
+     * than the poll.
+     */
     static final int MAX_UNPOLLED_BYTES = 128 * 1024;
 
     /** The calls to the connection. */
     interface Events {
-        /** The client has sent or received enough to get a new timeout, and needs the time to receive {@code replyBytes} more. */
+        /**
+         * The client has sent or received enough to get a new timeout, and needs the time to receive {@code replyBytes}
+         * more.
+         */
         void progressed(long replyBytes);
 
         /** {@link S3Exchange#wantsBytes} may have changed. */
@@ -252,7 +260,10 @@ final class S3Exchange implements OperationDispatcher.Caller, XmlMemoryLimit.Hol
         proceed();
     }
 
-    /** Continues on the event loop when {@code work} is done. Never at once, so the rest of the current read arrives first. */
+    /**
+     * Continues on the event loop when {@code work} is done. Never at once, so the rest of the current read arrives
+     * first.
+     */
     private <T> void await(CompletableFuture<T> work, Consumer<T> next) {
         isBusy = true;
         work.whenComplete((result, thrown) -> ReplySender.onLoop(channel, () -> {
@@ -438,7 +449,10 @@ final class S3Exchange implements OperationDispatcher.Caller, XmlMemoryLimit.Hol
         return !isBusy && !sender.isReading();
     }
 
-    /** Called at each tick while this node works. Clients give up on a connection that is silent for long. If the client {@code mayBeGone}, the request stops waiting for missing bytes. */
+    /**
+     * Called at each tick while this node works. Clients give up on a connection that is silent for long. If the client
+     * {@code mayBeGone}, the request stops waiting for missing bytes.
+     */
     void keepAlive(boolean mayBeGone) {
         if (mayBeGone) {
             isAbandoned = true;

@@ -32,8 +32,8 @@ import javax.crypto.spec.SecretKeySpec;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The verified signature (version 4) of a request, from its header or from a presigned URL. The signatures of the body's chunks continue it
- * as a chain. Not thread-safe.
+ * The verified signature (version 4) of a request, from its header or from a presigned URL. The signatures of the
+ * body's chunks continue it as a chain. Not thread-safe.
  */
 final class Signature {
     static final String UNSIGNED_PAYLOAD = "UNSIGNED-PAYLOAD";
@@ -212,7 +212,9 @@ final class Signature {
         return text.toString();
     }
 
-    /** An unsigned {@code x-amz-} header is rejected, because it could turn a presigned PUT into a copy of any object. */
+    /**
+     * An unsigned {@code x-amz-} header is rejected, because it could turn a presigned PUT into a copy of any object.
+     */
     private static String canonicalHeaders(Request request, String signedHeaders) throws S3Exception {
         Set<String> signed = new LinkedHashSet<>(List.of(signedHeaders.split(";", -1)));
         for (String name : request.sent().keySet()) {

@@ -22,8 +22,8 @@ import org.jspecify.annotations.Nullable;
  * s3/completed/NAME      has the object's ETag, so that Complete can be repeated
  * </pre>
  *
- * <p>{@code NAME} is {@code BUCKET/KEY-ID}. The key is hexadecimal, with a slash after every 200 digits, and the id begins with the time.
- * The paths therefore have the order in which S3 lists uploads.
+ * <p>{@code NAME} is {@code BUCKET/KEY-ID}. The key is hexadecimal, with a slash after every 200 digits, and the id
+ * begins with the time. The paths therefore have the order in which S3 lists uploads.
  */
 record Upload(ObjectName object, String id) {
     static final String OPEN = FilePath.HIDDEN_PREFIX + "s3/uploads/";

@@ -19,7 +19,9 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Deletes the files of uploads that have ended or were abandoned. Any number of nodes may do so at once. Thread-safe. */
+/**
+ * Deletes the files of uploads that have ended or were abandoned. Any number of nodes may do so at once. Thread-safe.
+ */
 final class UploadCleaner {
     /** An upload is abandoned if it got no part for this long. */
     static final Duration ABANDONED = Duration.ofDays(7);
@@ -52,8 +54,8 @@ final class UploadCleaner {
     }
 
     /**
-     * Deletes everything that is due. Files that are newer than the previous sweep are never due, so a wrong clock does not end an upload
-     * that gets parts. Call {@link Namespace#awaitCurrent} first. Never fails.
+     * Deletes everything that is due. Files that are newer than the previous sweep are never due, so a wrong clock does
+     * not end an upload that gets parts. Call {@link Namespace#awaitCurrent} first. Never fails.
      */
     CompletableFuture<Boolean> sweep() {
         Instant now = clock.instant();

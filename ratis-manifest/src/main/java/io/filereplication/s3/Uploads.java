@@ -33,8 +33,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * The operations of multipart uploads. Thread-safe.
  *
- * <p>Complete and Abort each delete the file {@link Upload#open} and expect its entry, so the log lets only one of them happen. The parts
- * are deleted afterwards, because 10,000 of them do not fit into the same change. {@link UploadCleaner} deletes parts that were left.
+ * <p>Complete and Abort each delete the file {@link Upload#open} and expect its entry, so the log lets only one of them
+ * happen. The parts are deleted afterwards, because 10,000 of them do not fit into the same change.
+ * {@link UploadCleaner} deletes parts that were left.
  */
 record Uploads(
         FileReplication files,

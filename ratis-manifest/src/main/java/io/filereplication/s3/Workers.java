@@ -16,8 +16,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * The threads for everything that blocks. No task waits for a client or for Raft, and a connection has at most one task, so the limit of
- * connections also bounds the queues. Thread-safe.
+ * The threads for everything that blocks. No task waits for a client or for Raft, and a connection has at most one
+ * task, so the limit of connections also bounds the queues. Thread-safe.
  */
 final class Workers implements AutoCloseable {
     private static final int IDLE_SECONDS = 30;
@@ -92,7 +92,10 @@ final class Workers implements AutoCloseable {
                 && refused.reason() == ChangeRefusedException.Reason.CONFLICT;
     }
 
-    /** Waits a few seconds for running tasks. Does not interrupt them, because an interrupt closes the file that a thread uses. */
+    /**
+     * Waits a few seconds for running tasks. Does not interrupt them, because an interrupt closes the file that a
+     * thread uses.
+     */
     @Override
     public void close() {
         List<ThreadPoolExecutor> pools = List.of(reading, writing, copying, hashing);

@@ -69,7 +69,10 @@ final class Xml {
         return end();
     }
 
-    /** Writes whole seconds, as in the header Last-Modified. Formats each second once, because neighbours in a listing were often written together. */
+    /**
+     * Writes whole seconds, as in the header Last-Modified. Formats each second once, because neighbours in a listing
+     * were often written together.
+     */
     private void append(Instant time) {
         if (second.isEmpty() || time.getEpochSecond() != epochSecond) {
             epochSecond = time.getEpochSecond();

@@ -15,7 +15,10 @@ import javax.xml.stream.XMLStreamConstants;
 import javax.xml.stream.XMLStreamException;
 import javax.xml.stream.XMLStreamReader;
 
-/** An element of the XML in a request. Names have no namespace, and only an element without children has a text, exactly as it was sent. */
+/**
+ * An element of the XML in a request. Names have no namespace, and only an element without children has a text, exactly
+ * as it was sent.
+ */
 record XmlElement(String name, String text, List<XmlElement> children) {
     private static final int MAX_DEPTH = 8;
     /** Enough for 10,000 parts with all their fields. */
@@ -26,7 +29,9 @@ record XmlElement(String name, String text, List<XmlElement> children) {
 
     private static final int MAX_ATTRIBUTES = 16;
 
-    /** Parses a UTF-8 document whose root has the name {@code root}. Rejects a DTD, and thereby all entities of its own. */
+    /**
+     * Parses a UTF-8 document whose root has the name {@code root}. Rejects a DTD, and thereby all entities of its own.
+     */
     static XmlElement parse(ByteBuffer bytes, String root) throws S3Exception {
         XMLInputFactory factory = XMLInputFactory.newDefaultFactory();
         factory.setProperty(XMLInputFactory.SUPPORT_DTD, false);

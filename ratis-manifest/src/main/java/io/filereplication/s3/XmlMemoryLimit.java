@@ -8,13 +8,16 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Limits the memory of large XML documents, either of requests or of replies. If it is used up, a document displaces those that wait for
- * their clients and are larger or older than a second. Slow clients therefore cannot keep others out. Thread-safe.
+ * Limits the memory of large XML documents, either of requests or of replies. If it is used up, a document displaces
+ * those that wait for their clients and are larger or older than a second. Slow clients therefore cannot keep others
+ * out. Thread-safe.
  */
 final class XmlMemoryLimit {
     /** The request or reply that has a document. */
     interface Holder {
-        /** Returns true until the client has sent or received the complete document. Called by any thread, with a lock. */
+        /**
+         * Returns true until the client has sent or received the complete document. Called by any thread, with a lock.
+         */
         boolean isDisplaceable();
 
         /** Ends the request soon. Called by any thread. */

@@ -1,12 +1,14 @@
 /**
- * The S3 endpoint. It uses only the API in {@code io.filereplication}, and Ratis's Netty. {@code S3Endpoint} is the only public class.
+ * The S3 endpoint. It uses only the API in {@code io.filereplication}, and Ratis's Netty. {@code S3Endpoint} is the
+ * only public class.
  *
- * <p>A {@code Connection} runs each request as an {@code S3Exchange}, which checks the {@code Signature} and the {@code PayloadVerifier} before it
- * calls {@code OperationDispatcher}. {@code ObjectName}, {@code Metadata}, {@code ETag} and {@code Upload} define how objects are stored as files.
- * {@code Namespace} explains why replies are linearizable.
+ * <p>A {@code Connection} runs each request as an {@code S3Exchange}, which checks the {@code Signature} and the
+ * {@code PayloadVerifier} before it calls {@code OperationDispatcher}. {@code ObjectName}, {@code Metadata},
+ * {@code ETag} and {@code Upload} define how objects are stored as files. {@code Namespace} explains why replies are
+ * linearizable.
  *
- * <p><b>Invariants:</b> no operation runs before its signature and its complete body are verified. No thread waits for a client, and no
- * event loop waits for the disk.
+ * <p><b>Invariants:</b> no operation runs before its signature and its complete body are verified. No thread waits for
+ * a client, and no event loop waits for the disk.
  */
 @org.jspecify.annotations.NullMarked
 package io.filereplication.s3;

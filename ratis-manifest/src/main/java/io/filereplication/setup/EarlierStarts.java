@@ -59,7 +59,10 @@ public final class EarlierStarts {
         return RaftDirectories.of(server.getProperties()).equals(RaftDirectories.of(properties));
     }
 
-    /** Creates or deletes the marker of a rejected start. Does nothing unless the server has created the group's directory. */
+    /**
+     * Creates or deletes the marker of a rejected start. Does nothing unless the server has created the group's
+     * directory.
+     */
     public void setRejected(RaftGroupId group, boolean isRejected) {
         for (Path directory : RaftDirectories.of(properties, group)) {
             Path marker = directory.resolve(REJECTED);

@@ -17,9 +17,11 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reads a setting, and logs it unless it has its default: {@code key = value (custom)}. Does not use Ratis's
- * {@code ConfUtils}, which logs each line only once per process, so only the first of several nodes would log its settings.
+ * {@code ConfUtils}, which logs each line only once per process, so only the first of several nodes would log its
+ * settings.
  *
- * <p>A value that is unreadable or out of range throws an {@link IllegalArgumentException} that names the key and the value.
+ * <p>A value that is unreadable or out of range throws an {@link IllegalArgumentException} that names the key and the
+ * value.
  */
 public final class EffectiveValue {
     private static final Logger LOG = LoggerFactory.getLogger(EffectiveValue.class);

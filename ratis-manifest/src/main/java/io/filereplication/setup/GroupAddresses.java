@@ -106,7 +106,10 @@ public record GroupAddresses(
         return member.getId().equals(server.getId());
     }
 
-    /** Checks that a service with a port of its own has a {@code published} address. Otherwise Ratis's client calls the Raft address. */
+    /**
+     * Checks that a service with a port of its own has a {@code published} address. Otherwise Ratis's client calls the
+     * Raft address.
+     */
     private void checkService(String name, String key, @Nullable String published, boolean isNeeded, Findings to) {
         int port = server.getProperties().getInt(key, 0);
         if (ServiceAddresses.isOwnPort(port, GrpcConfigKeys.Server.port(server.getProperties()))
@@ -157,7 +160,10 @@ public record GroupAddresses(
         return host != null && (host.isLoopbackAddress() || host.isAnyLocalAddress());
     }
 
-    /** Returns true if the address belongs to this machine, and neither a server nor a proxy listens there. Sends nothing. */
+    /**
+     * Returns true if the address belongs to this machine, and neither a server nor a proxy listens there. Sends
+     * nothing.
+     */
     private static boolean isVacant(InetSocketAddress address) {
         try (Socket probe = new Socket()) {
             probe.setReuseAddress(true);

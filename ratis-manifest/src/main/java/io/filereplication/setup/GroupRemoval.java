@@ -36,7 +36,9 @@ public final class GroupRemoval {
     private final NodeLog log;
     private volatile Optional<Problem> problem = Optional.empty();
     private volatile boolean keepsLogAlways;
-    /** The thread in {@link #removeFromServer}. Ratis notifies on the caller's thread, and does not name the request. */
+    /**
+     * The thread in {@link #removeFromServer}. Ratis notifies on the caller's thread, and does not name the request.
+     */
     private volatile @Nullable Thread ownRemover;
 
     public GroupRemoval(

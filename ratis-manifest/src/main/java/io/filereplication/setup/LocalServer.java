@@ -8,8 +8,9 @@ import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The Ratis server of a plugin. The plugin is built first, so the server becomes known in two steps: when it initializes a state
- * machine, and when the application calls {@code FileReplicationPlugin.start}. RPCs can arrive between these steps. Thread-safe.
+ * The Ratis server of a plugin. The plugin is built first, so the server becomes known in two steps: when it
+ * initializes a state machine, and when the application calls {@code FileReplicationPlugin.start}. RPCs can arrive
+ * between these steps. Thread-safe.
  */
 public final class LocalServer {
     private volatile @Nullable RaftServer initializing;

@@ -28,13 +28,14 @@ import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.util.ProtoUtils;
 
 /**
- * Both ends of two exchanges between servers that need not share a group yet. They use Ratis's administrative requests, because a server
- * without the plugin replies to those without harm and without a stack trace.
+ * Both ends of two exchanges between servers that need not share a group yet. They use Ratis's administrative requests,
+ * because a server without the plugin replies to those without harm and without a stack trace.
  *
  * <ul>
- *   <li>Ratis's group info describes the server as the group's configuration does. This interceptor adds the data stream address.
- *   <li>A request for the list of groups has a group id that Ratis ignores. The id of a file group with all bits inverted invites the
- *       server into that group.
+ *   <li>Ratis's group info describes the server as the group's configuration does. This interceptor adds the data
+ *       stream address.
+ *   <li>A request for the list of groups has a group id that Ratis ignores. The id of a file group with all bits
+ *       inverted invites the server into that group.
  * </ul>
  *
  * @param onInvited gets the id of the inviting group, or an id of no group after an ordinary request. Must not block

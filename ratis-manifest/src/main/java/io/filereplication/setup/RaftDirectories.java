@@ -52,7 +52,10 @@ public final class RaftDirectories {
         }
     }
 
-    /** Checks that no other state machine has a group in the Raft directory of a node. Ratis would open the log of each group there. */
+    /**
+     * Checks that no other state machine has a group in the Raft directory of a node. Ratis would open the log of each
+     * group there.
+     */
     public static void requireNoForeignGroup(Path raft, RaftGroupId own, RaftProperties properties) throws IOException {
         for (Path other : RaftDirectory.list(raft, "????????-????-????-????-????????????")) {
             Optional<String> foreign = other.endsWith(own.getUuid().toString())

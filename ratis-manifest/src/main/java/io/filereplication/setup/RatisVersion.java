@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Checks the version of Ratis on the class path. An application's own Ratis takes precedence over ours in Maven, module by module.
- * This class uses no class of Ratis, so it loads with any version.
+ * Checks the version of Ratis on the class path. An application's own Ratis takes precedence over ours in Maven, module
+ * by module. This class uses no class of Ratis, so it loads with any version.
  */
 public final class RatisVersion {
     /** The oldest version that works, and the only one that is tested. */
@@ -32,7 +32,8 @@ public final class RatisVersion {
     private RatisVersion() {}
 
     /**
-     * Logs a warning if Ratis is newer than {@link #TESTED}. The warning advises no downgrade, because a program may need the later fixes.
+     * Logs a warning if Ratis is newer than {@link #TESTED}. The warning advises no downgrade, because a program may
+     * need the later fixes.
      *
      * @throws IllegalStateException if Ratis is older
      */
@@ -64,7 +65,10 @@ public final class RatisVersion {
                         + ". Its workarounds depend on Ratis's internals: test a failover and a snapshot transfer");
     }
 
-    /** Reads Maven's metadata, because the manifest of a shaded jar has the application's version. Assumes {@link #TESTED} without any. */
+    /**
+     * Reads Maven's metadata, because the manifest of a shaded jar has the application's version. Assumes
+     * {@link #TESTED} without any.
+     */
     private static String version(ClassLoader loader, String module) {
         Properties metadata = new Properties();
         try (InputStream in =
@@ -78,7 +82,10 @@ public final class RatisVersion {
         return metadata.getProperty("version", TESTED);
     }
 
-    /** Ignores a suffix such as {@code -SNAPSHOT}. A version in another format counts as newer, so it only causes a warning. */
+    /**
+     * Ignores a suffix such as {@code -SNAPSHOT}. A version in another format counts as newer, so it only causes a
+     * warning.
+     */
     private static int[] numbers(String version) {
         Matcher numbers = NUMBERS.matcher(version);
         if (!numbers.lookingAt()) {

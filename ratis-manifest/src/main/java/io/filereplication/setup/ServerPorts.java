@@ -32,14 +32,17 @@ public final class ServerPorts {
 
     private ServerPorts() {}
 
-    /** Returns true if members talk over gRPC, also with an application's own RPC type. Only there can interceptors reply for Ratis. */
+    /**
+     * Returns true if members talk over gRPC, also with an application's own RPC type. Only there can interceptors
+     * reply for Ratis.
+     */
     public static boolean isOnGrpc(RaftProperties properties, Parameters parameters) {
         return RaftConfigKeys.Rpc.type(properties, ignored -> {}).newFactory(parameters) instanceof GrpcFactory;
     }
 
     /**
-     * Returns {@code peer} with the addresses that a server with these properties listens on: those of {@code raft.grpc.server.*}
-     * and {@code raft.netty.dataStream.*}, or else the peer's own.
+     * Returns {@code peer} with the addresses that a server with these properties listens on: those of
+     * {@code raft.grpc.server.*} and {@code raft.netty.dataStream.*}, or else the peer's own.
      */
     public static RaftPeer listening(RaftPeer peer, RaftProperties properties) {
         String raftHost = GrpcConfigKeys.Server.host(properties);
@@ -83,8 +86,8 @@ public final class ServerPorts {
     }
 
     /**
-     * Returns true if a port beyond loopback would be unprotected without TLS from the secret. The HMAC does not encrypt, and does not
-     * protect Raft's own messages.
+     * Returns true if a port beyond loopback would be unprotected without TLS from the secret. The HMAC does not
+     * encrypt, and does not protect Raft's own messages.
      *
      * @param listening see {@link #listening}
      * @throws IllegalArgumentException if the node has TLS settings of its own that leave such a port unprotected
@@ -123,7 +126,10 @@ public final class ServerPorts {
         return ports;
     }
 
-    /** Returns a read-only view for clients of other members. Ratis's client would use the TLS of a service also at the Raft port. */
+    /**
+     * Returns a read-only view for clients of other members. Ratis's client would use the TLS of a service also at the
+     * Raft port.
+     */
     public static Parameters forClients(RaftProperties properties, Parameters ofServer) {
         int raftPort = GrpcConfigKeys.Server.port(properties);
         Map<String, Integer> ports = Map.of(
@@ -141,7 +147,10 @@ public final class ServerPorts {
         return ofPort != null ? ofPort : otherwise;
     }
 
-    /** Joins the host and the port of Ratis's settings. There, an IPv6 address may lack its brackets, and no host means every interface. */
+    /**
+     * Joins the host and the port of Ratis's settings. There, an IPv6 address may lack its brackets, and no host means
+     * every interface.
+     */
     private static String listenAddress(@Nullable String host, int port) {
         return NetUtil.toSocketAddressString(host == null || host.isEmpty() ? "0.0.0.0" : host, port);
     }
@@ -152,8 +161,8 @@ public final class ServerPorts {
     }
 
     /**
-     * Checks that a server with these properties does not open the same port twice. Ratis opens the ports of gRPC and of the data
-     * stream independently, and ends the JVM if a gRPC port is taken.
+     * Checks that a server with these properties does not open the same port twice. Ratis opens the ports of gRPC and
+     * of the data stream independently, and ends the JVM if a gRPC port is taken.
      */
     public static void requireDistinct(RaftProperties properties, Parameters parameters) {
         RaftPeer.Builder unset = RaftPeer.newBuilder().setId("self").setAddress("0.0.0.0:0");
@@ -182,8 +191,8 @@ public final class ServerPorts {
     }
 
     /**
-     * Checks that all ports of the server are free. Call this before the server is built, because Ratis ends the JVM if a gRPC
-     * port is taken.
+     * Checks that all ports of the server are free. Call this before the server is built, because Ratis ends the JVM if
+     * a gRPC port is taken.
      *
      * @param listening see {@link #listening}
      */

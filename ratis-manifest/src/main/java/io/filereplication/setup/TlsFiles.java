@@ -33,8 +33,9 @@ import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslContextBuilder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks the PEM files of TLS configurations. Ratis reads them while it builds the server. There a wrong file fails five times,
- * with a message that names no reason. A key that does not fit its certificate fails at the first connection.
+ * Checks the PEM files of TLS configurations. Ratis reads them while it builds the server. There a wrong file fails
+ * five times, with a message that names no reason. A key that does not fit its certificate fails at the first
+ * connection.
  */
 public final class TlsFiles {
     private static final String KEY = "The TLS key (node.tls.key of a stand-alone node) ";

@@ -11,8 +11,8 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Renews the lease on the other members' logs from an installation until this member has caught up. Otherwise they could purge the
- * entries after the snapshot, and this member would need the next one. Thread-safe.
+ * Renews the lease on the other members' logs from an installation until this member has caught up. Otherwise they
+ * could purge the entries after the snapshot, and this member would need the next one. Thread-safe.
  */
 final class CatchUpLease {
     private final StateMachine own;
@@ -22,7 +22,9 @@ final class CatchUpLease {
     /** Null while this member has caught up. Written under the lock of this object. */
     private volatile @Nullable CatchUp catchUp;
 
-    /** The index of the installed snapshot, and the group's commit index at the last renewal, or {@link Long#MAX_VALUE}. */
+    /**
+     * The index of the installed snapshot, and the group's commit index at the last renewal, or {@link Long#MAX_VALUE}.
+     */
     private record CatchUp(long installed, long committed) {}
 
     CatchUpLease(StateMachine own, RaftPeerId self, SnapshotDownload download) {

@@ -10,7 +10,9 @@ import org.apache.ratis.statemachine.SnapshotInfo;
 import org.apache.ratis.statemachine.StateMachine;
 import org.jspecify.annotations.Nullable;
 
-/** The state of an application that writes and installs checkpoints itself. It has no files to offer and none to load. */
+/**
+ * The state of an application that writes and installs checkpoints itself. It has no files to offer and none to load.
+ */
 record CheckpointAdapter(StateMachine own, RaftGroupId group, SnapshotDirectories home) implements ApplicationState {
     @Override
     public void onStarted(@Nullable SnapshotId interrupted, Installation installation, NodeLog log) throws IOException {
@@ -24,7 +26,9 @@ record CheckpointAdapter(StateMachine own, RaftGroupId group, SnapshotDirectorie
         return home;
     }
 
-    /** The application's snapshot does not count, because the application has a checkpoint before Ratis has accepted it. */
+    /**
+     * The application's snapshot does not count, because the application has a checkpoint before Ratis has accepted it.
+     */
     @Override
     public long durableIndex(RaftLog log) {
         return Indexes.durable(log);
@@ -35,7 +39,10 @@ record CheckpointAdapter(StateMachine own, RaftGroupId group, SnapshotDirectorie
         return null;
     }
 
-    /** The application has installed the checkpoint already, so the exchange only moves the files that it has left out of the way. */
+    /**
+     * The application has installed the checkpoint already, so the exchange only moves the files that it has left out
+     * of the way.
+     */
     @Override
     public void load(SnapshotId snapshot, Installation installation) throws IOException {
         installation.exchange();

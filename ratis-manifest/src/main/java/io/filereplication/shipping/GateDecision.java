@@ -2,13 +2,19 @@ package io.filereplication.shipping;
 
 /** The reply to a leader that notifies a follower to install a snapshot. */
 sealed interface GateDecision {
-    /** Ratis gets the notification, with this index as the first entry of the leader's log. It then calls the state machine. */
+    /**
+     * Ratis gets the notification, with this index as the first entry of the leader's log. It then calls the state
+     * machine.
+     */
     record Install(long first) implements GateDecision {}
 
     /** The follower's log goes on after this entry, so no snapshot is needed. */
     record Continue(long last) implements GateDecision {}
 
-    /** The leader must repeat its notification soon. {@code least} is the smallest index of a snapshot that would help; -1 if none is needed now. */
+    /**
+     * The leader must repeat its notification soon. {@code least} is the smallest index of a snapshot that would help;
+     * -1 if none is needed now.
+     */
     record Wait(long least) implements GateDecision {}
 
     /**
@@ -18,7 +24,8 @@ sealed interface GateDecision {
      * @param durable last committed entry that is on this disk, in the log or in a snapshot, or -1
      * @param ready last entry of a downloaded snapshot, or -1
      * @param isInstalling true while the state machine loads a snapshot
-     * @param isRepeated true if the leader has sent a notification before with the same first entry, and {@code durable} was the same
+     * @param isRepeated true if the leader has sent a notification before with the same first entry, and
+     *     {@code durable} was the same
      */
     record Situation(long first, long durable, long ready, boolean isInstalling, boolean isRepeated) {}
 

@@ -12,11 +12,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Recognizes a {@code notifyInstallSnapshotFromLeader} that cannot transfer anything: it only logs, and returns the result of such a
- * method of its superclass, or {@code completedFuture(null)} like Ratis's default.
+ * Recognizes a {@code notifyInstallSnapshotFromLeader} that cannot transfer anything: it only logs, and returns the
+ * result of such a method of its superclass, or {@code completedFuture(null)} like Ratis's default.
  *
- * <p>Calling the method would prove nothing, because a real transfer also returns null while it has no snapshot. So this class reads
- * the class file (chapters 4 and 6 of the JVM specification). Any instruction that it does not know counts as a transfer.
+ * <p>Calling the method would prove nothing, because a real transfer also returns null while it has no snapshot. So
+ * this class reads the class file (chapters 4 and 6 of the JVM specification). Any instruction that it does not know
+ * counts as a transfer.
  */
 final class IdleHandler {
     private static final Logger LOG = LoggerFactory.getLogger(IdleHandler.class);

@@ -28,7 +28,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Replaces the files of a state machine by a downloaded snapshot. These are the steps, below the group's Raft directory:
+ * Replaces the files of a state machine by a downloaded snapshot. These are the steps, below the group's Raft
+ * directory:
  *
  * <pre>
  *   .filereplication/downloaded/       a complete snapshot, which waits for the leader's next notification
@@ -40,14 +41,15 @@ import org.slf4j.LoggerFactory;
  *   replaced/   moves to discarded-N/  deleted in the background; files that belong to no snapshot move to other-files/
  * </pre>
  *
- * <p>For a state machine with {@link SnapshotDirectories} of its own, the markers stay in the Raft directory, and the file
- * {@code directories} beside them has the two paths, one in each line. The exchange must be complete before the state machine is
- * initialized and can name them.
+ * <p>For a state machine with {@link SnapshotDirectories} of its own, the markers stay in the Raft directory, and the
+ * file {@code directories} beside them has the two paths, one in each line. The exchange must be complete before the
+ * state machine is initialized and can name them.
  *
- * <p>If the process ends in between, the next start goes on from there. It also deletes what is left of the old log, because Ratis
- * 3.3.0 could not append to that (RATIS-2507).
+ * <p>If the process ends in between, the next start goes on from there. It also deletes what is left of the old log,
+ * because Ratis 3.3.0 could not append to that (RATIS-2507).
  *
- * <p>Used by one thread at a time, while a group starts or while Ratis installs a snapshot, except {@link #deleteDiscarded}.
+ * <p>Used by one thread at a time, while a group starts or while Ratis installs a snapshot, except
+ * {@link #deleteDiscarded}.
  */
 final class Installation {
     private static final Logger LOG = LoggerFactory.getLogger(Installation.class);
@@ -89,7 +91,10 @@ final class Installation {
         this.log = log;
     }
 
-    /** Returns the installation with the directories of the last process. {@code home} is in the Raft directory, and has the markers. */
+    /**
+     * Returns the installation with the directories of the last process. {@code home} is in the Raft directory, and has
+     * the markers.
+     */
     static Installation open(RaftStorage storage, SnapshotDirectories home, NodeLog log) throws IOException {
         if (storage.getMetadataFile().getMetadata().getTerm() == 0) {
             // Ratis has just formatted the group. The files of an earlier group with this id must not come back.
@@ -108,7 +113,9 @@ final class Installation {
                 storage, home, new SnapshotDirectories(Path.of(paths.get(0)), Path.of(paths.get(1))), log);
     }
 
-    /** Returns the installation with the directories that the state machine names now. No installation may be under way. */
+    /**
+     * Returns the installation with the directories that the state machine names now. No installation may be under way.
+     */
     Installation moveTo(SnapshotDirectories next) throws IOException {
         Installation moved = new Installation(storage, home, next, log);
         if (!next.work().equals(directories.work())) {
@@ -143,7 +150,10 @@ final class Installation {
         deleteDiscarded();
     }
 
-    /** Deletes a work directory outside the Raft directory. Nobody else would, and its links keep the space of deleted snapshots. */
+    /**
+     * Deletes a work directory outside the Raft directory. Nobody else would, and its links keep the space of deleted
+     * snapshots.
+     */
     void onGroupRemoved() {
         try {
             if (!directory.equals(markers) && !Files.exists(installing)) {
@@ -175,10 +185,11 @@ final class Installation {
     }
 
     /**
-     * Decides that the downloaded snapshot will be installed. Durable on return. Ratis waits meanwhile, for two small files.
+     * Decides that the downloaded snapshot will be installed. Durable on return. Ratis waits meanwhile, for two small
+     * files.
      *
-     * @param configuration the leader's members. The entry that named them may be inside the snapshot, and Ratis 3.3.0 stores them only
-     *     after the state machine has paused
+     * @param configuration the leader's members. The entry that named them may be inside the snapshot, and Ratis 3.3.0
+     *     stores them only after the state machine has paused
      */
     void begin(SnapshotId snapshot, LogEntryProto configuration) throws IOException {
         replace(storage.getStorageDir().getCurrentDir().toPath(), CONFIGURATION, configuration.toByteArray());
@@ -191,7 +202,9 @@ final class Installation {
         }
     }
 
-    /** Takes {@link #begin} back. Allowed only while the leader knows nothing of the installation. Durable on return. */
+    /**
+     * Takes {@link #begin} back. Allowed only while the leader knows nothing of the installation. Durable on return.
+     */
     void abort() throws IOException {
         Files.deleteIfExists(installing);
         DurableFiles.LOCAL.sync(markers);
@@ -248,7 +261,10 @@ final class Installation {
         }
     }
 
-    /** The failure that stops the node. The leader counts the snapshot as installed here, so an older state must not go on. */
+    /**
+     * The failure that stops the node. The leader counts the snapshot as installed here, so an older state must not go
+     * on.
+     */
     IOException notLoaded(RaftGroupId group, SnapshotId snapshot, String problem) {
         return new IOException("The state machine of group " + group + " did not load snapshot " + snapshot + " from "
                 + stateMachine + ": " + problem
@@ -263,8 +279,8 @@ final class Installation {
     }
 
     /**
-     * Saves the replaced files whose names are unlike those of the new snapshot, until the next installation finds such files. They do not
-     * go back to the state machine, because they may belong to its old state, like a journal.
+     * Saves the replaced files whose names are unlike those of the new snapshot, until the next installation finds such
+     * files. They do not go back to the state machine, because they may belong to its old state, like a journal.
      */
     private void saveOtherFiles() throws IOException {
         Set<String> patterns =
@@ -303,8 +319,8 @@ final class Installation {
     }
 
     /**
-     * Moves the old files of the state machine out of the way, if no installation is under way. Also a snapshot that an earlier process
-     * has downloaded: if it is still needed, the download links its files again.
+     * Moves the old files of the state machine out of the way, if no installation is under way. Also a snapshot that an
+     * earlier process has downloaded: if it is still needed, the download links its files again.
      */
     void discardReplaced() throws IOException {
         if (!Files.exists(installing)) {

@@ -8,8 +8,9 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Lets a leader's notification collect the checkpoint that the application has installed. Runs behind {@link SnapshotGate}, which passes
- * all notifications at that time. Ratis rejects one that names an earlier first entry than the notification that began the installation.
+ * Lets a leader's notification collect the checkpoint that the application has installed. Runs behind
+ * {@link SnapshotGate}, which passes all notifications at that time. Ratis rejects one that names an earlier first
+ * entry than the notification that began the installation.
  */
 public final class InstalledCheckpointGate extends SnapshotInterceptor {
     private final Function<RaftGroupId, @Nullable OnDemandGroup> groups;

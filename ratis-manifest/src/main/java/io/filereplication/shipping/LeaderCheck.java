@@ -19,17 +19,22 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Accepts only snapshots that can be a prefix of the leader's log: they belong to the leader's history, and end at or before the
- * leader's term and commit index. The leader counts an installed snapshot as a copy of its own entries, and cannot check it.
+ * Accepts only snapshots that can be a prefix of the leader's log: they belong to the leader's history, and end at or
+ * before the leader's term and commit index. The leader counts an installed snapshot as a copy of its own entries, and
+ * cannot check it.
  *
- * <p>An offer has the history of the member that makes it, because a member offers only snapshots of its own history. A follower with a
- * history has the leader's, because it rejects all other leaders. A follower without one requests the history from each new leader. The
- * offer has no field for the history, because older builds could neither read nor send one.
+ * <p>An offer has the history of the member that makes it, because a member offers only snapshots of its own history. A
+ * follower with a history has the leader's, because it rejects all other leaders. A follower without one requests the
+ * history from each new leader. The offer has no field for the history, because older builds could neither read nor
+ * send one.
  *
  * <p>Thread-safe.
  */
 public final class LeaderCheck implements OfferFilter {
-    /** A snapshot may be newer than the last heartbeat. The leader sends several heartbeats in this time to a follower that waits. */
+    /**
+     * A snapshot may be newer than the last heartbeat. The leader sends several heartbeats in this time to a follower
+     * that waits.
+     */
     private static final Duration HEARTBEAT_TIMEOUT = Duration.ofSeconds(2);
 
     private final Histories histories;
@@ -105,7 +110,10 @@ public final class LeaderCheck implements OfferFilter {
         return histories.own();
     }
 
-    /** The history that a snapshot must have; null until the leader has named it. Repeats a failed request. Never blocks. */
+    /**
+     * The history that a snapshot must have; null until the leader has named it. Repeats a failed request. Never
+     * blocks.
+     */
     @Nullable
     String requiredHistory() {
         String own = histories.own();

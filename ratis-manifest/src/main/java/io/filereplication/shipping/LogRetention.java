@@ -9,9 +9,9 @@ import org.apache.ratis.util.function.CheckedSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps Ratis from purging log entries on which another member has a lease. Ratis purges up to the index that {@code takeSnapshot}
- * returns, so this class reports an older index than that of the newest snapshot. No fixed number of retained entries would fit every size
- * of snapshot.
+ * Keeps Ratis from purging log entries on which another member has a lease. Ratis purges up to the index that
+ * {@code takeSnapshot} returns, so this class reports an older index than that of the newest snapshot. No fixed number
+ * of retained entries would fit every size of snapshot.
  *
  * <p>Only the thread that applies the log uses the indexes, except before that thread starts.
  */
@@ -67,17 +67,20 @@ final class LogRetention {
         return reported;
     }
 
-    /** Like {@link #takeSnapshot} if Ratis does not see {@link #lastApplied}, and so requests a snapshot after each entry during a lease. */
+    /**
+     * Like {@link #takeSnapshot} if Ratis does not see {@link #lastApplied}, and so requests a snapshot after each
+     * entry during a lease.
+     */
     long takeSnapshotUnlessRepeated(CheckedSupplier<Long, IOException> snapshot) throws IOException {
         isRepeatedCall = reported < taken && Indexes.applied(own) - taken < entriesPerSnapshot;
         return takeSnapshot(snapshot);
     }
 
     /**
-     * The last applied entry as Ratis must see it. During a lease Ratis knows only an older snapshot, and would request the next one after
-     * each entry: it would wait for the entry, list the snapshots, and log a line. So the method that decides this sees no new
-     * entries until a snapshot is due or the lease has ended. Only the stack identifies it, because the application's code runs on the same
-     * thread. The stack is read only during a lease.
+     * The last applied entry as Ratis must see it. During a lease Ratis knows only an older snapshot, and would request
+     * the next one after each entry: it would wait for the entry, list the snapshots, and log a line. So the method
+     * that decides this sees no new entries until a snapshot is due or the lease has ended. Only the stack identifies
+     * it, because the application's code runs on the same thread. The stack is read only during a lease.
      */
     TermIndex lastApplied() {
         TermIndex last = own.getLastAppliedTermIndex();

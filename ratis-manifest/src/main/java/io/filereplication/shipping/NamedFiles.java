@@ -57,9 +57,9 @@ final class NamedFiles {
     }
 
     /**
-     * The directory to which relative names refer. That is the working directory if the names then lead into the snapshot directory.
-     * Otherwise exactly one of these must have all files: the snapshot directory, its parent, and its subdirectories with this snapshot's
-     * position in their names.
+     * The directory to which relative names refer. That is the working directory if the names then lead into the
+     * snapshot directory. Otherwise exactly one of these must have all files: the snapshot directory, its parent, and
+     * its subdirectories with this snapshot's position in their names.
      */
     private static Path base(SnapshotInfo info, List<FileInfo> named, Path directory) throws StorageException {
         List<Path> relative = named.stream()
@@ -90,7 +90,9 @@ final class NamedFiles {
         return bases.get(0);
     }
 
-    /** Returns true for names such as {@code 3_120}, {@code snapshot.3_120_1700000000} and {@code checkpoint-0000120}. */
+    /**
+     * Returns true for names such as {@code 3_120}, {@code snapshot.3_120_1700000000} and {@code checkpoint-0000120}.
+     */
     private static boolean namesPosition(String name, SnapshotInfo info) {
         List<String> numbers = new ArrayList<>(NUMBER.matcher(name)
                 .results()

@@ -85,8 +85,8 @@ final class NotificationHandler {
     }
 
     /**
-     * Returns true if the download and its snapshot fit the sender of this notification. They may be left from another leader, and are
-     * dropped if they do not fit. Returns false until the leader's commit index and history are known.
+     * Returns true if the download and its snapshot fit the sender of this notification. They may be left from another
+     * leader, and are dropped if they do not fit. Returns false until the leader's commit index and history are known.
      */
     private boolean verifyDownload(InstallSnapshotRequestProto request) {
         LeaderCheck leader = parts.leader();

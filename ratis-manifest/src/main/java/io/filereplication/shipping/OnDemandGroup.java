@@ -40,17 +40,19 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Ships the checkpoints of a state machine that is not wrapped. This class drives a {@link ShippedGroup}, which has the download, the leases and
- * the recovery. An installation has these steps:
+ * Ships the checkpoints of a state machine that is not wrapped. This class drives a {@link ShippedGroup}, which has the
+ * download, the leases and the recovery. An installation has these steps:
  *
  * <ol>
- *   <li>The gate passes the leader's notification when the checkpoint is downloaded. From now on, Ratis rejects log entries.
+ *   <li>The gate passes the leader's notification when the checkpoint is downloaded. From now on, Ratis rejects log
+ *       entries.
  *   <li>The application installs the checkpoint, on a worker.
- *   <li>The leader's next notification collects the result. If none comes, this class sends one in the leader's name, because Ratis
- *       3.3.0 would wait for ever for a new leader that has a longer log.
+ *   <li>The leader's next notification collects the result. If none comes, this class sends one in the leader's name,
+ *       because Ratis 3.3.0 would wait for ever for a new leader that has a longer log.
  * </ol>
  *
- * <p>The leader learns nothing before the last step, so an installation that fails or is interrupted in the second step is dropped.
+ * <p>The leader learns nothing before the last step, so an installation that fails or is interrupted in the second step
+ * is dropped.
  *
  * <p>Thread-safe.
  */
@@ -73,7 +75,10 @@ public final class OnDemandGroup {
     private final Scheduler scheduler;
     private final NodeLog log;
 
-    /** An installation has the write lock. The application's snapshots and checkpoints have the read lock, and never wait for it. */
+    /**
+     * An installation has the write lock. The application's snapshots and checkpoints have the read lock, and never
+     * wait for it.
+     */
     private final ReentrantReadWriteLock state = new ReentrantReadWriteLock();
 
     /** Replaced after a failed installation. */
@@ -148,7 +153,10 @@ public final class OnDemandGroup {
 
     // A checkpoint of this member.
 
-    /** Creates and starts the source that serves this member's checkpoints from the store. {@code downloaded} is the target of the download. */
+    /**
+     * Creates and starts the source that serves this member's checkpoints from the store. {@code downloaded} is the
+     * target of the download.
+     */
     public CheckpointSource newSource(
             SnapshotStore store, Histories histories, SnapshotDownload download, Path downloaded, Scheduler workers)
             throws IOException {
@@ -225,7 +233,10 @@ public final class OnDemandGroup {
 
     // A checkpoint of another member.
 
-    /** Sorts the members, so that all receivers order their checkpoint from the same one, and from the leader only if they must. */
+    /**
+     * Sorts the members, so that all receivers order their checkpoint from the same one, and from the leader only if
+     * they must.
+     */
     public List<NodeId> leaderLast(List<NodeId> members) {
         String leader = leaderName();
         return members.stream()
@@ -295,7 +306,10 @@ public final class OnDemandGroup {
         }
     }
 
-    /** Ratis would apply the rest of the old log to the new state. An append that is being flushed may still raise the commit index. */
+    /**
+     * Ratis would apply the rest of the old log to the new state. An append that is being flushed may still raise the
+     * commit index.
+     */
     private void awaitApplied(RaftLog entries) throws IOException, InterruptedException {
         long deadline = scheduler.nanoTime() + IDLE_TIMEOUT.toNanos();
         while (entries.getFlushIndex() < entries.getNextIndex() - 1
@@ -322,7 +336,10 @@ public final class OnDemandGroup {
         deleteRest();
     }
 
-    /** The leader's own notification is better, because only the reply to it sets the leader's match index in an idle group. */
+    /**
+     * The leader's own notification is better, because only the reply to it sets the leader's match index in an idle
+     * group.
+     */
     private void awaitCollected(TermIndex snapshot, RaftServer.Division division)
             throws IOException, InterruptedException {
         TermIndex first = TermIndex.valueOf(snapshot.getTerm(), snapshot.getIndex() + 1);

@@ -8,12 +8,13 @@ import org.apache.ratis.statemachine.StateMachine;
 import org.apache.ratis.statemachine.StateMachine.FollowerEventApi;
 
 /**
- * Recognizes an application that transfers its snapshots itself: it has switched Ratis's transfer off, and its state machine implements
- * {@code notifyInstallSnapshotFromLeader} with more than a log line. The files that such a state machine names may be only a marker,
- * so they must not be installed.
+ * Recognizes an application that transfers its snapshots itself: it has switched Ratis's transfer off, and its state
+ * machine implements {@code notifyInstallSnapshotFromLeader} with more than a log line. The files that such a state
+ * machine names may be only a marker, so they must not be installed.
  *
- * <p>The plugin switches the same setting off, in properties that may be copied or used for the next server. It therefore writes a
- * reference to another key, which Ratis resolves to {@code false}. A value that the application sets at any time replaces the reference.
+ * <p>The plugin switches the same setting off, in properties that may be copied or used for the next server. It
+ * therefore writes a reference to another key, which Ratis resolves to {@code false}. A value that the application sets
+ * at any time replaces the reference.
  */
 public final class OwnTransfer {
     private static final String PLUGINS_KEY = INSTALL_SNAPSHOT_ENABLED_KEY + ".with-file-replication";

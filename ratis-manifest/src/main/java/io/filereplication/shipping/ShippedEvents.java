@@ -13,7 +13,10 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.statemachine.StateMachine;
 
-/** Passes the events of Ratis on to the application's state machine. Also counts installations, and reports the removal of the group. */
+/**
+ * Passes the events of Ratis on to the application's state machine. Also counts installations, and reports the removal
+ * of the group.
+ */
 record ShippedEvents(StateMachine own, RaftGroupMemberId self, Runnable onRemoved) implements StateMachine.EventApi {
 
     @Override

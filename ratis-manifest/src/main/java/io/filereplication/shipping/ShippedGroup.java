@@ -22,8 +22,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Ships the snapshots of one group: the replies to the leader, the download, the installation and the leases. {@link ShippedStateMachine} drives
- * it for snapshot files, and {@link OnDemandGroup} for checkpoints. {@link ApplicationState} has the steps in which the two differ.
+ * Ships the snapshots of one group: the replies to the leader, the download, the installation and the leases.
+ * {@link ShippedStateMachine} drives it for snapshot files, and {@link OnDemandGroup} for checkpoints.
+ * {@link ApplicationState} has the steps in which the two differ.
  *
  * <p>Thread-safe.
  */
@@ -75,7 +76,8 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     }
 
     /**
-     * Finishes an interrupted installation, and opens the parts. Call this after the state machine is initialized, and before Ratis opens its log.
+     * Finishes an interrupted installation, and opens the parts. Call this after the state machine is initialized, and
+     * before Ratis opens its log.
      *
      * @param before the installation of the last process, {@linkplain Installation#resume resumed}
      * @return the installation of this process
@@ -131,7 +133,10 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
         return now;
     }
 
-    /** Finds changes that nobody reports: the log continues without the download, this member has caught up, a snapshot was written in the background. */
+    /**
+     * Finds changes that nobody reports: the log continues without the download, this member has caught up, a snapshot
+     * was written in the background.
+     */
     private void poll() {
         Opened now = opened();
         now.scheduler().executeAgain(POLL_INTERVAL, this::poll);
@@ -184,7 +189,8 @@ public final class ShippedGroup implements InstalledSnapshotFix.Downloading {
     }
 
     /**
-     * Decides durably that the downloaded snapshot will be installed. Called under the group's lock, with the leader's notification.
+     * Decides durably that the downloaded snapshot will be installed. Called under the group's lock, with the leader's
+     * notification.
      *
      * @return the result for Ratis: the snapshot's last entry, or null if nothing will be installed
      */

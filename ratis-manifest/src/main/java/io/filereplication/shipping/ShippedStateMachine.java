@@ -31,8 +31,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Wraps the application's state machine, and routes the calls of Ratis that concern snapshots to a {@link ShippedGroup}. The
- * application's state machine sees the same calls as when Ratis itself installs a snapshot.
+ * Wraps the application's state machine, and routes the calls of Ratis that concern snapshots to a
+ * {@link ShippedGroup}. The application's state machine sees the same calls as when Ratis itself installs a snapshot.
  */
 public final class ShippedStateMachine
         implements StateMachine, StateMachine.FollowerEventApi, InstalledSnapshotFix.Downloading {
@@ -94,7 +94,10 @@ public final class ShippedStateMachine
         return shipped.downloaded();
     }
 
-    /** Called under the group's lock when the snapshot is downloaded. Ratis then calls {@link #pause} and {@link #reinitialize}. */
+    /**
+     * Called under the group's lock when the snapshot is downloaded. Ratis then calls {@link #pause} and
+     * {@link #reinitialize}.
+     */
     @Override
     public CompletableFuture<TermIndex> notifyInstallSnapshotFromLeader(RoleInfoProto role, TermIndex first) {
         return shipped.beginInstallation(first);

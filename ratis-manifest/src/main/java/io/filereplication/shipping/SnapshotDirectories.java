@@ -14,10 +14,12 @@ import org.apache.ratis.statemachine.StateMachineStorage;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The directories for the snapshots of one group. Both are on one file system, so that files are linked and renamed instead of copied.
+ * The directories for the snapshots of one group. Both are on one file system, so that files are linked and renamed
+ * instead of copied.
  *
  * @param files the state machine's snapshots: {@code getSnapshotDir()}, or {@code sm/}
- * @param work contains {@code .filereplication/} with the store and the download: the Raft directory, or a directory of the plugin's own
+ * @param work contains {@code .filereplication/} with the store and the download: the Raft directory, or a directory of
+ *     the plugin's own
  */
 record SnapshotDirectories(Path files, Path work) {
     /** The directories of a state machine that declares none. */
@@ -27,15 +29,19 @@ record SnapshotDirectories(Path files, Path work) {
                 absolute(storage.getStorageDir().getRoot()));
     }
 
-    /** The directories for checkpoints. They are apart from those of snapshot files, whose snapshots have another layout. */
+    /**
+     * The directories for checkpoints. They are apart from those of snapshot files, whose snapshots have another
+     * layout.
+     */
     static SnapshotDirectories ofCheckpoints(RaftStorage storage) {
         Path work = inRaft(storage).work().resolve(FilePath.RESERVED_SEGMENT + "-checkpoints");
         return new SnapshotDirectories(work.resolve("sm"), work);
     }
 
     /**
-     * The directories of an initialized state machine. With a snapshot directory of its own, the work directory is the first of these that is
-     * on the same file system: one inside {@code getTmpDir()}, the Raft directory, one beside the snapshot directory.
+     * The directories of an initialized state machine. With a snapshot directory of its own, the work directory is the
+     * first of these that is on the same file system: one inside {@code getTmpDir()}, the Raft directory, one beside
+     * the snapshot directory.
      */
     static SnapshotDirectories of(RaftStorage storage, @Nullable StateMachineStorage declared, RaftGroupId group)
             throws IOException {
@@ -77,7 +83,9 @@ record SnapshotDirectories(Path files, Path work) {
         return withoutDots(file.toPath());
     }
 
-    /** Returns an absolute, normalized path to the same file. {@link Path#normalize} alone is wrong for {@code link/..}. */
+    /**
+     * Returns an absolute, normalized path to the same file. {@link Path#normalize} alone is wrong for {@code link/..}.
+     */
     static Path withoutDots(Path path) {
         Path absolute = path.toAbsolutePath();
         Path result = Objects.requireNonNull(absolute.getRoot());

@@ -24,9 +24,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The state of an application whose snapshots are files. Makes its state machine load an installed snapshot, and checks that it has.
- * Supplies two steps that Ratis 3.3.0 demands and its own examples lack: the state {@code PAUSED}, and
- * a new search for the snapshot that {@link SimpleStateMachineStorage} caches.
+ * The state of an application whose snapshots are files. Makes its state machine load an installed snapshot, and checks
+ * that it has. Supplies two steps that Ratis 3.3.0 demands and its own examples lack: the state {@code PAUSED}, and a
+ * new search for the snapshot that {@link SimpleStateMachineStorage} caches.
  *
  * <p>Thread-safe.
  */
@@ -119,7 +119,10 @@ final class SnapshotFilesAdapter implements ApplicationState {
         return state == LifeCycle.State.NEW || state == LifeCycle.State.STARTING || state == LifeCycle.State.RUNNING;
     }
 
-    /** Waits for the transactions of a state machine that has not paused. They would change the state after the snapshot is loaded. */
+    /**
+     * Waits for the transactions of a state machine that has not paused. They would change the state after the snapshot
+     * is loaded.
+     */
     private void awaitTransactions() throws IOException {
         if (!ignoresPause()) {
             return;
@@ -162,8 +165,9 @@ final class SnapshotFilesAdapter implements ApplicationState {
     }
 
     /**
-     * Repeats the reload of a state machine that replays its snapshot from the first entry, like the one in Ratis's tests.
-     * {@code BaseStateMachine} throws when the applied index decreases, but stores it, so the second reload begins like a start.
+     * Repeats the reload of a state machine that replays its snapshot from the first entry, like the one in Ratis's
+     * tests. {@code BaseStateMachine} throws when the applied index decreases, but stores it, so the second reload
+     * begins like a start.
      */
     private void resumeOrRepeat() throws IOException {
         long before = Indexes.applied(own);

@@ -25,11 +25,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Replies to a leader's notifications to install a snapshot, until one is downloaded. Only then does Ratis see the notification, and
- * installs the snapshot at once. So a change of the leader during the download finds nothing in Ratis that could get stuck:
- * Ratis 3.3.0 waits forever for an installation that a former leader has begun.
+ * Replies to a leader's notifications to install a snapshot, until one is downloaded. Only then does Ratis see the
+ * notification, and installs the snapshot at once. So a change of the leader during the download finds nothing in Ratis
+ * that could get stuck: Ratis 3.3.0 waits forever for an installation that a former leader has begun.
  *
- * <p>Replies are sent after a short pause, because the leader repeats its notification at once. No thread of Ratis waits meanwhile.
+ * <p>Replies are sent after a short pause, because the leader repeats its notification at once. No thread of Ratis
+ * waits meanwhile.
  *
  * @param groups returns null for a group whose notifications pass unchanged
  * @param pause must be below the time between two heartbeats
@@ -38,7 +39,9 @@ public record SnapshotGate(Function<RaftGroupId, @Nullable ShippedGroup> groups,
         implements ServerInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotGate.class);
 
-    /** The delay of a reply to a leader that would repeat its request at once. The leader sends no heartbeat meanwhile. */
+    /**
+     * The delay of a reply to a leader that would repeat its request at once. The leader sends no heartbeat meanwhile.
+     */
     public static Duration replyPause(RaftProperties properties) {
         long heartbeatMillis = RaftServerConfigKeys.Rpc.timeoutMin(properties).toLong(TimeUnit.MILLISECONDS) / 2;
         return Duration.ofMillis(Math.max(1, Math.min(500, heartbeatMillis / 2)));

@@ -55,7 +55,10 @@ final class SnapshotInstaller {
         return installations.sum();
     }
 
-    /** Changes the download, unless its files are being installed. Another leader may send a notification meanwhile, on another thread. */
+    /**
+     * Changes the download, unless its files are being installed. Another leader may send a notification meanwhile, on
+     * another thread.
+     */
     synchronized void ifNotInstalling(Runnable change) {
         if (installing == null) {
             change.run();
@@ -63,7 +66,8 @@ final class SnapshotInstaller {
     }
 
     /**
-     * Decides durably that the downloaded snapshot will be installed. Returns null if there is none, or if the disk fails.
+     * Decides durably that the downloaded snapshot will be installed. Returns null if there is none, or if the disk
+     * fails.
      *
      * @param configuration the leader's configuration
      */

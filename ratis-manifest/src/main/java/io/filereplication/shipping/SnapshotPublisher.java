@@ -13,7 +13,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Adds each complete snapshot of the application's state machine to the store, which offers it to the other members. Thread-safe. */
+/**
+ * Adds each complete snapshot of the application's state machine to the store, which offers it to the other members.
+ * Thread-safe.
+ */
 final class SnapshotPublisher {
     private static final Logger LOG = LoggerFactory.getLogger(SnapshotPublisher.class);
 
@@ -29,8 +32,8 @@ final class SnapshotPublisher {
     private final AtomicBoolean isOffering = new AtomicBoolean();
 
     /**
-     * Snapshots from this index on are being written, or have failed. They are not offered, although the state machine may name them:
-     * {@code SimpleStateMachineStorage} names any file that it finds, until it knows a snapshot.
+     * Snapshots from this index on are being written, or have failed. They are not offered, although the state machine
+     * may name them: {@code SimpleStateMachineStorage} names any file that it finds, until it knows a snapshot.
      */
     private volatile long unfinished = Long.MAX_VALUE;
 

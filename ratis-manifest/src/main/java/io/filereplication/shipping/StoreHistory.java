@@ -6,7 +6,10 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Switches the snapshot store to another history, which drops its snapshots and the download. Thread-safe. Never blocks. */
+/**
+ * Switches the snapshot store to another history, which drops its snapshots and the download. Thread-safe. Never
+ * blocks.
+ */
 final class StoreHistory {
     private static final Logger LOG = LoggerFactory.getLogger(StoreHistory.class);
 

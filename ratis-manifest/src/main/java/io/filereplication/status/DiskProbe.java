@@ -23,17 +23,22 @@ import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tests the disks of the storage root and of the Raft directory for {@link NodeHealth}, and notices a root that was exchanged.
+ * Tests the disks of the storage root and of the Raft directory for {@link NodeHealth}, and notices a root that was
+ * exchanged.
  *
- * <p>Each of the two directories has a file with the random id of the root. A probe overwrites it in place, which needs no free space, and
- * fsyncs it. If the ids differ, this process has started with a root other than the one that belongs to the Raft directory.
+ * <p>Each of the two directories has a file with the random id of the root. A probe overwrites it in place, which needs
+ * no free space, and fsyncs it. If the ids differ, this process has started with a root other than the one that belongs
+ * to the Raft directory.
  *
  * <p>Thread-safe. The lock of this object is held across I/O.
  */
 public final class DiskProbe {
     private static final String FILE_NAME = "root-id";
     private static final int ID_BYTES = 36;
-    /** These errors can hit all members at once, and are no fault of a disk. Only their text, which depends on the locale, names them. */
+    /**
+     * These errors can hit all members at once, and are no fault of a disk. Only their text, which depends on the
+     * locale, names them.
+     */
     private static final Pattern SHORTAGE = Pattern.compile("No space left|quota exceeded|Too many open files");
 
     private final Path root;
@@ -102,7 +107,10 @@ public final class DiskProbe {
         }
     }
 
-    /** Returns the id of {@code directory}, which is {@code initial} if it has none. Without {@code writes}, a {@code known} id needs no I/O. */
+    /**
+     * Returns the id of {@code directory}, which is {@code initial} if it has none. Without {@code writes}, a
+     * {@code known} id needs no I/O.
+     */
     private static String keep(Path directory, @Nullable String known, String initial, boolean writes)
             throws IOException {
         if (known != null && !writes) {

@@ -11,7 +11,8 @@ import org.jspecify.annotations.Nullable;
  * @param id the node
  * @param appliedIndex index of the last log entry that its manifest has applied, or -1
  * @param registered the content that its manifest has, or null
- * @param held the content of which the node has a copy, or null. The registered content counts only if the copy is verified
+ * @param held the content of which the node has a copy, or null. The registered content counts only if the copy is
+ *     verified
  */
 public record FileStatus(
         NodeId id,
@@ -23,8 +24,8 @@ public record FileStatus(
     }
 
     /**
-     * Returns true if this content is registered on the node and the node has a verified copy. A copy alone is not enough: it may
-     * come from an older log, in which the same position had other content.
+     * Returns true if this content is registered on the node and the node has a verified copy. A copy alone is not
+     * enough: it may come from an older log, in which the same position had other content.
      */
     public boolean holds(Lsn contentLsn) {
         return contentLsn.equals(held) && contentLsn.equals(registered);

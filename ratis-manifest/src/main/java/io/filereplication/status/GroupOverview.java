@@ -56,7 +56,10 @@ public final class GroupOverview {
         return strangers.contains(member);
     }
 
-    /** Returns true if the node has no leader, and a member that has one does not list the node. The node was removed, or is still joining. */
+    /**
+     * Returns true if the node has no leader, and a member that has one does not list the node. The node was removed,
+     * or is still joining.
+     */
     public boolean isExcluded(NodeStatus node) {
         return node.leader() == null
                 && nodes.values().stream()

@@ -15,8 +15,8 @@ import org.jspecify.annotations.Nullable;
  * @param nextHistory the history that the log has if its last entries are committed; empty if it has a history
  * @param members the voters and listeners in the member's Raft configuration
  * @param hasLeader true if the member knows a leader
- * @param hasRequester true if the requester has written to this log. A member that does not know yet reports true, and no
- *     leader. Older builds report false
+ * @param hasRequester true if the requester has written to this log. A member that does not know yet reports true, and
+ *     no leader. Older builds report false
  * @param requesterIndex an index that the requester's log is known to have had, or -1
  * @param abstains true if the member may have lost log entries or cannot write its log, and must not get votes
  * @param commits the first and the last committed entry of each recent term; empty from older builds
@@ -37,7 +37,8 @@ public record MemberLog(
     /**
      * A committed entry.
      *
-     * @param fingerprint for the first entry of a term, a checksum of the term's first change or session; otherwise, or if unknown, 0
+     * @param fingerprint for the first entry of a term, a checksum of the term's first change or session; otherwise, or
+     *     if unknown, 0
      */
     public record Commit(long term, long index, int fingerprint) {}
 

@@ -15,8 +15,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Passes each request of another member to its handler. These requests arrive as stale reads, so they need no leader. Called on Ratis's
- * threads: no handler may block.
+ * Passes each request of another member to its handler. These requests arrive as stale reads, so they need no leader.
+ * Called on Ratis's threads: no handler may block.
  *
  * @param status handles the requests for the status of this node and of its files
  * @param log describes this node's Raft log to the requester
@@ -45,7 +45,10 @@ public record MemberRequests(
         this(status, log, joins, term, emptyTrash, reach, () -> StatusMessages.UNKNOWN_REQUEST);
     }
 
-    /** Returns nothing if the bytes are no member's request, and an empty reply to a request that only a newer build knows. */
+    /**
+     * Returns nothing if the bytes are no member's request, and an empty reply to a request that only a newer build
+     * knows.
+     */
     public Optional<ByteString> handle(ByteString request) {
         return Optional.ofNullable(StatusMessages.parseRequest(request))
                 .map(parsed -> switch (parsed.getRequestCase()) {

@@ -28,8 +28,8 @@ public final class Members {
     private final Callbacks callbacks;
 
     /**
-     * {@code node} and {@code file} provide the status of {@code self}. Requests to the other members go through {@code
-     * transport}. Futures complete on {@code application}, where callbacks may block.
+     * {@code node} and {@code file} provide the status of {@code self}. Requests to the other members go through
+     * {@code transport}. Futures complete on {@code application}, where callbacks may block.
      */
     @Internal
     public Members(

@@ -18,13 +18,15 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Judges this node by what advances. Readiness, the status, the metrics and the hand-over take their verdicts from here.
+ * Judges this node by what advances. Readiness, the status, the metrics and the hand-over take their verdicts from
+ * here.
  *
- * <p>A {@link Stall} of the log, of applying, of fetching or of publishing blames nobody, because its cause may be elsewhere and may hit all
- * members at once. Only two findings blame this node's disk: a small write to it hangs or fails, or a quorum of the others has written log
- * entries that this leader has not.
+ * <p>A {@link Stall} of the log, of applying, of fetching or of publishing blames nobody, because its cause may be
+ * elsewhere and may hit all members at once. Only two findings blame this node's disk: a small write to it hangs or
+ * fails, or a quorum of the others has written log entries that this leader has not.
  *
- * <p>Writes are judged by what the writers experience. There is no periodic test entry, which would grow the log of every idle group.
+ * <p>Writes are judged by what the writers experience. There is no periodic test entry, which would grow the log of
+ * every idle group.
  *
  * <p>Thread-safe. Never blocks.
  */
@@ -79,11 +81,14 @@ public final class NodeHealth {
      * The positions of this node, as log indexes.
      *
      * @param flushed the end of the log on this disk
-     * @param voters for each voter, the end of the log on its disk. Negative for this node, and unless this node leads and hears the voter
+     * @param voters for each voter, the end of the log on its disk. Negative for this node, and unless this node leads
+     *     and hears the voter
      * @param committed the highest commit index of any member, as far as this node knows
      * @param caughtUp the files up to this index are here
-     * @param switching see {@link io.filereplication.pull.Puller#switching}. The statistics show neither deletes nor the switch of a change
-     * @param isPutting true while this node has a put of its own, which reaches no stage before its bytes are on the disk
+     * @param switching see {@link io.filereplication.pull.Puller#switching}. The statistics show neither deletes nor
+     *     the switch of a change
+     * @param isPutting true while this node has a put of its own, which reaches no stage before its bytes are on the
+     *     disk
      * @param silence how long this node has heard of no leader
      */
     public record Sample(
@@ -137,7 +142,9 @@ public final class NodeHealth {
         return stages.computeIfAbsent(stage, first -> new Stall()).update(position, hasWork);
     }
 
-    /** Records how far the followed views are behind. Their readers get old files even if the storage root is current. */
+    /**
+     * Records how far the followed views are behind. Their readers get old files even if the storage root is current.
+     */
     public synchronized void updateViews(Duration lag) {
         viewLagSeconds = lag.toSeconds();
     }
@@ -157,7 +164,10 @@ public final class NodeHealth {
 
     // The disks.
 
-    /** Returns true if the next probe must write, because there was work since the last call, or a failure. An idle node writes nothing. */
+    /**
+     * Returns true if the next probe must write, because there was work since the last call, or a failure. An idle node
+     * writes nothing.
+     */
     public synchronized boolean takeWork() {
         boolean hadWork = needsProbe || probeFailure != null;
         needsProbe = false;
@@ -202,7 +212,9 @@ public final class NodeHealth {
         return new RaftHealth.Problem(sentence, needsRestart, Code.DISK_FAILS.problem(sentence));
     }
 
-    /** Returns true if this node follows the log and its disks work. Only such a node is ready, or is made the leader. */
+    /**
+     * Returns true if this node follows the log and its disks work. Only such a node is ready, or is made the leader.
+     */
     public boolean isFit() {
         return followsLog.getAsBoolean() && diskProblem().isEmpty();
     }

@@ -14,8 +14,8 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The status of a node. The numbers are read one after another, so they may differ by a moment. An index of -1 means that there
- * is none.
+ * The status of a node. The numbers are read one after another, so they may differ by a moment. An index of -1 means
+ * that there is none.
  *
  * @param id the node
  * @param role its role in Raft
@@ -31,8 +31,8 @@ import org.jspecify.annotations.Nullable;
  * @param members the group, from this node's Raft configuration
  * @param problems reasons why this node does not work normally, one sentence each
  * @param failures failed pulls with the reason of the last attempt, at most {@value #MAX_FAILURES}
- * @param statistics all numbers of {@code PullerStats.toMap}, and the metrics {@code writes_failing}, {@code disk_failing},
- *     {@code stale_seconds} and those that end with {@code _stalled_seconds}
+ * @param statistics all numbers of {@code PullerStats.toMap}, and the metrics {@code writes_failing},
+ *     {@code disk_failing}, {@code stale_seconds} and those that end with {@code _stalled_seconds}
  * @param process the node's process and disk, or null if the node has an older build
  * @param problemDetails the same problems in the same order, with their codes and facts
  */
@@ -237,7 +237,8 @@ public record NodeStatus(
      * @param bytes the sum of their sizes
      * @param oldestAgeMillis the time since the oldest of them lost its path; 0 if there is none
      * @param maxBytes the limit of the size, against which files count in blocks of 4 KiB; 0 if the trash is off
-     * @param earlyFiles the files that have left before their time since the process began, because of that limit or for free space
+     * @param earlyFiles the files that have left before their time since the process began, because of that limit or
+     *     for free space
      */
     public record Trash(long files, long bytes, long oldestAgeMillis, long maxBytes, long earlyFiles) {}
 

@@ -34,8 +34,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class RaftHealth {
     /**
-     * A node without a leader reports a problem after this time. Shorter gaps are normal elections. Ratis's {@code notifyExtendedNoLeader}
-     * cannot replace this check: it comes after a minute, only on voters, and never reports a new leader.
+     * A node without a leader reports a problem after this time. Shorter gaps are normal elections. Ratis's
+     * {@code notifyExtendedNoLeader} cannot replace this check: it comes after a minute, only on voters, and never
+     * reports a new leader.
      */
     private static final Duration MAX_LEADERLESS = Duration.ofSeconds(10);
 
@@ -94,7 +95,10 @@ public final class RaftHealth {
         }
     }
 
-    /** Reports that Ratis could not write its log. Only the first cause is remembered, because later ones only repeat that there was a failure. */
+    /**
+     * Reports that Ratis could not write its log. Only the first cause is remembered, because later ones only repeat
+     * that there was a failure.
+     */
     public void logFailed(Throwable cause) {
         logFailure.compareAndSet(null, cause);
     }

@@ -52,7 +52,10 @@ public record ReachReport(
                 .toByteString();
     }
 
-    /** Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report, like the replies of builds up to 0.3.0. */
+    /**
+     * Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report, like the replies of builds up to
+     * 0.3.0.
+     */
     public static @Nullable ReachReport decode(ByteString reply) {
         try {
             NodeStatusProto status = NodeStatusProto.parseFrom(reply);

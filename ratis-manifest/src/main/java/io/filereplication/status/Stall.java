@@ -1,8 +1,8 @@
 package io.filereplication.status;
 
 /**
- * How long one stage has had work without advancing. Time is counted in the updates, one a second, so a process that was paused or starved
- * blames nothing. Thread-safe.
+ * How long one stage has had work without advancing. Time is counted in the updates, one a second, so a process that
+ * was paused or starved blames nothing. Thread-safe.
  */
 public final class Stall {
     private long position;

@@ -34,8 +34,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferExce
 import org.jspecify.annotations.Nullable;
 
 /**
- * Encodes and decodes status requests and their replies. Decoding invalid bytes throws an {@link
- * IllegalArgumentException}.
+ * Encodes and decodes status requests and their replies. Decoding invalid bytes throws an
+ * {@link IllegalArgumentException}.
  */
 public final class StatusMessages {
     /** The reply to a request that this build does not know. */

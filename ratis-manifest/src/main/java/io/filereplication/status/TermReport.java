@@ -22,8 +22,8 @@ import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A member's Raft term, for a linearizable read without a log entry. Only a member that may vote sends a report, because another one may
- * have forgotten a term.
+ * A member's Raft term, for a linearizable read without a log entry. Only a member that may vote sends a report,
+ * because another one may have forgotten a term.
  *
  * @param history the history of the member's log
  * @param lead null unless the member leads in this term, and has committed an entry of this term
@@ -66,8 +66,9 @@ public record TermReport(
     }
 
     /**
-     * Skips the metadata entries at the end of the committed log. Ratis appends one after each commit, which tells the followers of that
-     * commit. They learn of the commit of the metadata entry only with the next heartbeat, and a read must not wait for that.
+     * Skips the metadata entries at the end of the committed log. Ratis appends one after each commit, which tells the
+     * followers of that commit. They learn of the commit of the metadata entry only with the next heartbeat, and a read
+     * must not wait for that.
      */
     private static long lastCommittedWithEffect(RaftLog log) {
         long index = log.getLastCommittedIndex();
@@ -108,7 +109,10 @@ public record TermReport(
         return NodeStatusProto.newBuilder().setTermReport(message).build().toByteString();
     }
 
-    /** Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report, like the replies of builds up to 0.2.0. */
+    /**
+     * Decodes the reply to {@link #REQUEST}. Returns null if it has no valid report, like the replies of builds up to
+     * 0.2.0.
+     */
     public static @Nullable TermReport decode(ByteString reply) {
         try {
             NodeStatusProto status = NodeStatusProto.parseFrom(reply);

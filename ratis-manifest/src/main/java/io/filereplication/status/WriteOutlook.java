@@ -8,11 +8,13 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Says if the group accepts writes, and how many more failures it tolerates, judging by the members that one node reaches.
+ * Says if the group accepts writes, and how many more failures it tolerates, judging by the members that one node
+ * reaches.
  *
  * @param voters the number of voters, or 0 if no member knows them
  * @param answering the voters that replied
- * @param working the voters that lead or follow the leader, apply its log and have working disks; 0 if no leader replied
+ * @param working the voters that lead or follow the leader, apply its log and have working disks; 0 if no leader
+ *     replied
  * @param failing the members that report that their writes fail
  */
 public record WriteOutlook(int voters, int answering, int working, List<NodeId> failing) {

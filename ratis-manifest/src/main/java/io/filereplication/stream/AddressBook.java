@@ -15,8 +15,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The data stream addresses of the members, for all groups of a server. A group that is older than the plugin has none
- * in its Raft configuration, and Ratis ignores a {@code setConfiguration} that changes only addresses. An address that the application has
- * not named is requested from the member, and is valid until a connection fails.
+ * in its Raft configuration, and Ratis ignores a {@code setConfiguration} that changes only addresses. An address that
+ * the application has not named is requested from the member, and is valid until a connection fails.
  *
  * <p>{@link DataConnections} finds the book in the server's {@link Parameters}, beside its TLS settings. Thread-safe.
  */

@@ -25,14 +25,15 @@ import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The data stream connections of a server. All groups share one connection to a peer for small responses. A connection for large responses
- * serves one group at a time, because a response waits for all data that was sent before. A session proves the secret for one group, and
- * does not depend on its connection.
+ * The data stream connections of a server. All groups share one connection to a peer for small responses. A connection
+ * for large responses serves one group at a time, because a response waits for all data that was sent before. A session
+ * proves the secret for one group, and does not depend on its connection.
  *
- * <p>A connection that has been idle for the longest timeout gets no further request, and is closed: a firewall may have forgotten it, and a
- * put would wait for the timeouts of several such connections in turn.
+ * <p>A connection that has been idle for the longest timeout gets no further request, and is closed: a firewall may
+ * have forgotten it, and a put would wait for the timeouts of several such connections in turn.
  *
- * <p>TLS comes from Ratis: the {@code TlsConf} that {@code NettyConfigKeys.DataStream.Client} finds in the parameters. Thread-safe.
+ * <p>TLS comes from Ratis: the {@code TlsConf} that {@code NettyConfigKeys.DataStream.Client} finds in the parameters.
+ * Thread-safe.
  */
 public final class DataConnections implements AutoCloseable {
     /**
@@ -63,7 +64,8 @@ public final class DataConnections implements AutoCloseable {
      * @param name prefix of thread names and log lines
      * @param properties the server's properties. They are copied, and Ratis's idle timeout is replaced
      * @param parameters may contain a {@code TlsConf} and an {@link AddressBook}
-     * @param timeouts the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it gets the upper one
+     * @param timeouts the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it
+     *     gets the upper one
      */
     public DataConnections(
             String name, RaftProperties properties, @Nullable Parameters parameters, FetchConfig timeouts) {

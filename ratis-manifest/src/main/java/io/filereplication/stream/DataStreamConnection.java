@@ -60,7 +60,10 @@ final class DataStreamConnection {
     private final ThreadPoolExecutor connector;
     private final SilenceLimit silenceLimit;
     private final Runnable onBroken;
-    /** Ratis's client has one group, so each group gets one that sends through {@link #client}. Only the connector thread uses this map. */
+    /**
+     * Ratis's client has one group, so each group gets one that sends through {@link #client}. Only the connector
+     * thread uses this map.
+     */
     private final Map<RaftGroupId, DataStreamClient> ofGroups = new HashMap<>();
 
     private final Object lock = new Object();
@@ -276,8 +279,8 @@ final class DataStreamConnection {
     }
 
     /**
-     * The messages of one read-only stream. Each reply of Ratis has Netty memory that must be released. The reader of a packet
-     * releases it. This class releases the replies that arrive after {@link #close()}.
+     * The messages of one read-only stream. Each reply of Ratis has Netty memory that must be released. The reader of a
+     * packet releases it. This class releases the replies that arrive after {@link #close()}.
      */
     final class StreamResponse implements PeerTransport.Response {
 
@@ -367,7 +370,10 @@ final class DataStreamConnection {
             return read.get();
         }
 
-        /** Returns false after {@code nanos}. A poll without a wait creates no exception, because a striped fetch polls very often. */
+        /**
+         * Returns false after {@code nanos}. A poll without a wait creates no exception, because a striped fetch polls
+         * very often.
+         */
         private static boolean awaitDone(CompletableFuture<?> future, long nanos)
                 throws ExecutionException, InterruptedException {
             if (nanos <= 0) {

@@ -10,8 +10,8 @@ import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.util.NetUtils;
 
 /**
- * Tests if data ports accept TCP connections. The peer's kernel accepts them, so a busy peer passes, and so does every build. The groups of a
- * server share the probes of an address.
+ * Tests if data ports accept TCP connections. The peer's kernel accepts them, so a busy peer passes, and so does every
+ * build. The groups of a server share the probes of an address.
  *
  * <p>Older builds would count and log a probe of the file protocol as a rejected request.
  *

@@ -22,8 +22,9 @@ import org.apache.ratis.thirdparty.io.netty.handler.ssl.ReferenceCountedOpenSslE
 import org.apache.ratis.thirdparty.io.netty.internal.tcnative.SSL;
 
 /**
- * Sets two things on a TLS engine for which Ratis 3.3.0 has no setting. A server requires a key of the client, which Ratis never does at
- * the data stream port. And neither side resumes a session, because a resumed session skips the check of the peer's key.
+ * Sets two things on a TLS engine for which Ratis 3.3.0 has no setting. A server requires a key of the client, which
+ * Ratis never does at the data stream port. And neither side resumes a session, because a resumed session skips the
+ * check of the peer's key.
  *
  * <p>BoringSSL takes the settings during the handshake. Java's engine must know them before the handshake, so it comes
  * from a provider of our own, which only passes on the engines of Java's default provider.
@@ -47,7 +48,10 @@ final class EngineSettings {
         }
     }
 
-    /** Call this while the client checks the server's key. A server with a leaked secret could otherwise issue a ticket that outlives the secret. */
+    /**
+     * Call this while the client checks the server's key. A server with a leaked secret could otherwise issue a ticket
+     * that outlives the secret.
+     */
     static void restrictClient(SSLEngine engine) {
         if (engine instanceof ReferenceCountedOpenSslEngine boring) {
             ((OpenSslSessionContext) boring.getSession().getSessionContext()).setSessionCacheEnabled(false);
@@ -77,7 +81,10 @@ final class EngineSettings {
     }
 
     private static final class JavaContext extends SSLContextSpi {
-        /** Java neither issues nor stores a ticket if sessions last longer than the seven days that TLS 1.3 allows. Invalidating a session does not prevent it. */
+        /**
+         * Java neither issues nor stores a ticket if sessions last longer than the seven days that TLS 1.3 allows.
+         * Invalidating a session does not prevent it.
+         */
         private static final int TOO_LONG_FOR_TICKETS_SECONDS = 8 * 24 * 3600;
 
         private final SSLContext java;

@@ -16,7 +16,10 @@ import javax.net.ssl.X509ExtendedKeyManager;
 import javax.net.ssl.X509ExtendedTrustManager;
 import org.jspecify.annotations.Nullable;
 
-/** Decides TLS handshakes: shows the key of the primary secret, and accepts exactly the keys of the present secrets. Thread-safe. */
+/**
+ * Decides TLS handshakes: shows the key of the primary secret, and accepts exactly the keys of the present secrets.
+ * Thread-safe.
+ */
 final class Handshakes {
     private final TlsKeys source;
     private final Runnable poll;
@@ -56,7 +59,10 @@ final class Handshakes {
         return new PeerKey();
     }
 
-    /** The alias is the public key, so a handshake gets both halves of one pair even if the primary secret changes meanwhile. */
+    /**
+     * The alias is the public key, so a handshake gets both halves of one pair even if the primary secret changes
+     * meanwhile.
+     */
     final class OwnKey extends X509ExtendedKeyManager {
         private String primary() {
             return alias(keys().get(0));

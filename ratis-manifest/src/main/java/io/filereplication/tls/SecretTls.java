@@ -15,9 +15,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Ratis's TLS settings for the secrets of one node or client.
  *
- * <p>The data stream uses the BoringSSL that Ratis bundles, because it is faster. If that library is switched off or cannot be loaded, as from a temporary
- * directory with {@code noexec}, the data stream uses Java's TLS. gRPC always uses Java's, because only there can {@link TlsConnections} find
- * its connections. Thread-safe.
+ * <p>The data stream uses the BoringSSL that Ratis bundles, because it is faster. If that library is switched off or
+ * cannot be loaded, as from a temporary directory with {@code noexec}, the data stream uses Java's TLS. gRPC always
+ * uses Java's, because only there can {@link TlsConnections} find its connections. Thread-safe.
  */
 public final class SecretTls {
     static final String PROTOCOL = "TLSv1.3";
@@ -33,7 +33,10 @@ public final class SecretTls {
         this.isNative = isNative;
     }
 
-    /** For a node. Its own thread polls the secrets and then calls {@link #closeWithdrawn}, so that no handshake waits for a disk. */
+    /**
+     * For a node. Its own thread polls the secrets and then calls {@link #closeWithdrawn}, so that no handshake waits
+     * for a disk.
+     */
     public static SecretTls ofNode(ClusterSecrets secrets, String clusterName) {
         return new SecretTls(new Handshakes(new TlsKeys(secrets, clusterName), () -> {}), OpenSsl.isAvailable());
     }
@@ -48,7 +51,10 @@ public final class SecretTls {
         return parameters.get(PARAMETER, SecretTls.class);
     }
 
-    /** Returns true if an instance of this class has made {@code conf}, as for an earlier plugin with the same parameters. */
+    /**
+     * Returns true if an instance of this class has made {@code conf}, as for an earlier plugin with the same
+     * parameters.
+     */
     public static boolean made(TlsConf conf) {
         return conf.getKeyManager() != null && conf.getKeyManager().getKeyManager() instanceof Handshakes.OwnKey;
     }

@@ -22,13 +22,15 @@ import org.slf4j.LoggerFactory;
 /**
  * The TLS connections of one node, incoming and outgoing, each with the key that its peer has shown.
  *
- * <p>Ratis gives no access to its channels. So the key is stored in the connection's TLS session, and the channels are found through
- * Netty's event loops. Nothing has to be removed when a connection ends. Thread-safe.
+ * <p>Ratis gives no access to its channels. So the key is stored in the connection's TLS session, and the channels are
+ * found through Netty's event loops. Nothing has to be removed when a connection ends. Thread-safe.
  */
 final class TlsConnections {
     private static final Logger LOG = LoggerFactory.getLogger(TlsConnections.class);
     private static final String PROOF = TlsConnections.class.getName();
-    /** The event loops that have had a TLS connection. Static, because Ratis and gRPC share loops within the process. */
+    /**
+     * The event loops that have had a TLS connection. Static, because Ratis and gRPC share loops within the process.
+     */
     private static final Set<SingleThreadEventLoop> LOOPS =
             Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
@@ -41,7 +43,9 @@ final class TlsConnections {
         }
     }
 
-    /** Adds a connection during its handshake. Its event loop must be the caller, or have called {@link #noteEventLoop}. */
+    /**
+     * Adds a connection during its handshake. Its event loop must be the caller, or have called {@link #noteEventLoop}.
+     */
     void add(SSLEngine engine, X509Certificate peer) {
         noteEventLoop();
         engine.getHandshakeSession().putValue(PROOF, new Proof(this, peer));

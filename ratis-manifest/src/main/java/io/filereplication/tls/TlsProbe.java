@@ -35,9 +35,9 @@ import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Finds out whether a member cannot be reached because its TLS differs from this node's. gRPC often reports only a closed connection, so the
- * probe makes a handshake of its own with the member's Raft port, and sends no request. The result is not authenticated, and only serves
- * messages. Thread-safe.
+ * Finds out whether a member cannot be reached because its TLS differs from this node's. gRPC often reports only a
+ * closed connection, so the probe makes a handshake of its own with the member's Raft port, and sends no request. The
+ * result is not authenticated, and only serves messages. Thread-safe.
  */
 public final class TlsProbe {
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
@@ -92,7 +92,10 @@ public final class TlsProbe {
                         || root instanceof TimeoutException);
     }
 
-    /** Says how the TLS at a Raft address differs, with the way out. Empty if no difference shows. Blocks for up to a few seconds. */
+    /**
+     * Says how the TLS at a Raft address differs, with the way out. Empty if no difference shows. Blocks for up to a
+     * few seconds.
+     */
     public Optional<String> difference(String address) {
         long now = nanoTime.getAsLong();
         recent.values().removeIf(result -> now - result.nanos() > REUSE.toNanos());

@@ -24,18 +24,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Enables a newer log format after every member has supported it for a day. During this rollback window, an operator can return to the
- * older build.
+ * Enables a newer log format after every member has supported it for a day. During this rollback window, an operator
+ * can return to the older build.
  *
- * <p>Every node times the window, so a leader change does not restart it. Each node stores the start time in a file, so a process restart
- * does not restart the window either:
+ * <p>Every node times the window, so a leader change does not restart it. Each node stores the start time in a file, so
+ * a process restart does not restart the window either:
  *
  * <pre>
  *   2 2026-11-22T10:00:00Z      every member has understood log format 2 since then
  * </pre>
  *
- * <p>The window restarts when a member returns to an older build. A lost file also restarts it, on this node only. A clock jump can make
- * the window longer or shorter, but the log does not depend on the clock.
+ * <p>The window restarts when a member returns to an older build. A lost file also restarts it, on this node only. A
+ * clock jump can make the window longer or shorter, but the log does not depend on the clock.
  *
  * <p>Only one thread at a time may call {@link #poll}. {@link #enableNow} is thread-safe.
  */
@@ -94,7 +94,9 @@ public final class FormatUpgrade {
         });
     }
 
-    /** Checks the formats in the members' sessions. A leader also enables the format when the rollback window is over. */
+    /**
+     * Checks the formats in the members' sessions. A leader also enables the format when the rollback window is over.
+     */
     public void poll(boolean isLeader) throws IOException {
         // Before the session is open, the manifest may show members as they were in the past.
         if (!writer.opened().isDone() || manifest.stopped() != null) {
@@ -116,7 +118,9 @@ public final class FormatUpgrade {
         }
     }
 
-    /** Returns true if every member has understood {@code format} for a day. Starts the rollback window if necessary. */
+    /**
+     * Returns true if every member has understood {@code format} for a day. Starts the rollback window if necessary.
+     */
     private boolean isOver(int format) throws IOException {
         Instant now = clock.instant();
         Begun day = begun();
@@ -168,7 +172,8 @@ public final class FormatUpgrade {
     /**
      * Enables the newest log format of this build now. Does nothing if it is enabled already. Blocks.
      *
-     * @param absent listeners that do not respond. If such a listener returns with an older build, it stops until it is upgraded
+     * @param absent listeners that do not respond. If such a listener returns with an older build, it stops until it is
+     *     upgraded
      * @return the newest enabled format
      * @throws IOException if a member does not understand the format, or the log does not accept the entry
      */

@@ -1,7 +1,8 @@
 /**
  * Rolling upgrades: the leader enables a new log format when all members understand it.
  *
- * <p><b>Invariant:</b> no log entry has a format that a member does not understand, unless that member was downgraded afterwards.
+ * <p><b>Invariant:</b> no log entry has a format that a member does not understand, unless that member was downgraded
+ * afterwards.
  */
 @io.filereplication.Internal
 @org.jspecify.annotations.NullMarked

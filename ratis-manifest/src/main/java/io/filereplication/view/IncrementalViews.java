@@ -30,16 +30,19 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Makes the views of one follower from their differences. A replaced view without leases is renamed to a <i>spare</i>, and then kept equal to
- * the newest view, so it holds no deleted file. The next view is a spare that gets the changed files and a new name. Only spares are modified.
+ * Makes the views of one follower from their differences. A replaced view without leases is renamed to a <i>spare</i>,
+ * and then kept equal to the newest view, so it holds no deleted file. The next view is a spare that gets the changed
+ * files and a new name. Only spares are modified.
  *
- * <p>Unchanged files are linked from the newest view, so only the changed ones must be pinned. After a failure the follower calls {@link
- * #close}, and the next view is made from the store alone.
+ * <p>Unchanged files are linked from the newest view, so only the changed ones must be pinned. After a failure the
+ * follower calls {@link #close}, and the next view is made from the store alone.
  *
  * <p>Used by one thread at a time, except for {@link #note}.
  */
 public final class IncrementalViews implements ViewFollowers.Source {
-    /** Readers with overlapping leases release several views at once, and each deleted one would soon be linked again. */
+    /**
+     * Readers with overlapping leases release several views at once, and each deleted one would soon be linked again.
+     */
     static final int MAX_SPARES = 4;
     /** After more edits than these, the next view lists the manifest. */
     static final int MAX_EDITS = 20_000;
@@ -60,7 +63,10 @@ public final class IncrementalViews implements ViewFollowers.Source {
     private @Nullable Made newest;
     /** The files of the newest view. */
     private final Map<FilePath, Link> links = new HashMap<>();
-    /** Their entries in path order. Copying this array is the only step that grows with the view, and a list is six times slower. */
+    /**
+     * Their entries in path order. Copying this array is the only step that grows with the view, and a list is six
+     * times slower.
+     */
     private FileEntry[] sorted = {};
     /** The views and spares that can be reused. */
     private final Map<Path, Tree> trees = new HashMap<>();
@@ -68,7 +74,10 @@ public final class IncrementalViews implements ViewFollowers.Source {
     /** The repair of a damaged file changes its inode, but not its entry. */
     private record Link(FileEntry entry, long inode) {}
 
-    /** {@code stale} has the paths at which the tree differs from the newest view, with true if the tree has a file there. */
+    /**
+     * {@code stale} has the paths at which the tree differs from the newest view, with true if the tree has a file
+     * there.
+     */
     private record Tree(Set<String> directories, Map<FilePath, Boolean> stale) {}
 
     /** {@code wants} is the node's filter. */
@@ -131,7 +140,10 @@ public final class IncrementalViews implements ViewFollowers.Source {
         }
     }
 
-    /** Keeps its log index until the files of that index are here, so files that are rewritten faster than they arrive do not stop the views. */
+    /**
+     * Keeps its log index until the files of that index are here, so files that are rewritten faster than they arrive
+     * do not stop the views.
+     */
     @Override
     public @Nullable View make(ViewFollowers.NextView next, @Nullable View shown) throws StorageException, IOException {
         View changed = pending.poll(null, this::readChanges);
@@ -239,7 +251,10 @@ public final class IncrementalViews implements ViewFollowers.Source {
         return spare;
     }
 
-    /** Removes the stale files first, because a file may become a directory. Then links those of the newest view, except {@code changed}. */
+    /**
+     * Removes the stale files first, because a file may become a directory. Then links those of the newest view, except
+     * {@code changed}.
+     */
     private void update(Path spare, Tree tree, Set<FilePath> changed) throws IOException {
         for (Map.Entry<FilePath, Boolean> stale : tree.stale().entrySet()) {
             try {

@@ -21,8 +21,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A view or backup in progress. It reads the manifest at one log index, and pins the files of that index until it is closed. The order in
- * which this node publishes files therefore does not matter.
+ * A view or backup in progress. It reads the manifest at one log index, and pins the files of that index until it is
+ * closed. The order in which this node publishes files therefore does not matter.
  *
  * <p>Linking the published files would not give one index, because changes without a common path overtake each other.
  *
@@ -54,7 +54,10 @@ public final class PendingView implements AutoCloseable {
         this.prefix = prefix;
     }
 
-    /** Links a file that another program has changed, instead of waiting. The caller must hash each link, and replace a wrong one. */
+    /**
+     * Links a file that another program has changed, instead of waiting. The caller must hash each link, and replace a
+     * wrong one.
+     */
     public void skipLinkChecks() {
         checksLinks = false;
     }
@@ -95,7 +98,10 @@ public final class PendingView implements AutoCloseable {
         return now.view();
     }
 
-    /** Like {@link ViewStore#link}, but deletes the view and returns false if a file is lacking. Switches run between the slices, so the files must be pinned. */
+    /**
+     * Like {@link ViewStore#link}, but deletes the view and returns false if a file is lacking. Switches run between
+     * the slices, so the files must be pinned.
+     */
     boolean link(List<FileEntry> entries, Path directory, Set<String> created) throws StorageException {
         for (int from = 0; from == 0 || from < entries.size(); from += SLICE_FILES) {
             List<FileEntry> slice = slice(entries, from);
@@ -129,8 +135,8 @@ public final class PendingView implements AutoCloseable {
     }
 
     /**
-     * Returns an odd number that identifies the files of a view. It covers their inodes, because the repair of a damaged file changes
-     * no entry, and the older view still has the damaged bytes.
+     * Returns an odd number that identifies the files of a view. It covers their inodes, because the repair of a
+     * damaged file changes no entry, and the older view still has the damaged bytes.
      */
     public long fingerprint(View view) {
         List<FileEntry> entries = view.files();
@@ -183,15 +189,18 @@ public final class PendingView implements AutoCloseable {
         return lacksSpace;
     }
 
-    /** Returns true if the last {@link #poll} has chosen an index, or the next one can. Otherwise a leader or an operator must act first. */
+    /**
+     * Returns true if the last {@link #poll} has chosen an index, or the next one can. Otherwise a leader or an
+     * operator must act first.
+     */
     public boolean canProceed() throws StorageException {
         return chosen != null || (puller.isPulling() && files.surplus().files() == 0);
     }
 
     /**
-     * Makes the next {@link #poll} take the published files, which needs no other member. They have a log index only if they equal
-     * this node's manifest: after a crash, the manifest is older than the files until a leader is elected. Files that may be damaged
-     * count as excluded.
+     * Makes the next {@link #poll} take the published files, which needs no other member. They have a log index only if
+     * they equal this node's manifest: after a crash, the manifest is older than the files until a leader is elected.
+     * Files that may be damaged count as excluded.
      */
     public void choosePublished() {
         List<FileEntry> published = files.allPublished().stream()

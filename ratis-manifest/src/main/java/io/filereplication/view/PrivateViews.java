@@ -37,12 +37,13 @@ import org.jspecify.annotations.Nullable;
  *       spare-8   no view: {@link IncrementalViews} modifies it
  * </pre>
  *
- * <p>A directory with such a name and an unlocked {@code lock} was left by a killed process. Its views are deleted and never served, because
- * their links were not fsynced.
+ * <p>A directory with such a name and an unlocked {@code lock} was left by a killed process. Its views are deleted and
+ * never served, because their links were not fsynced.
  *
- * <p>A process loses its lock when it closes any channel of that file. So a thread opens {@code lock} only while it has a lock of the directory
- * itself, which the JVM grants once for all class loaders. That lock is shared, and means nothing to other processes. On Windows,
- * a directory cannot be opened, but this lock is not needed there: closing one channel keeps the locks of the others.
+ * <p>A process loses its lock when it closes any channel of that file. So a thread opens {@code lock} only while it has
+ * a lock of the directory itself, which the JVM grants once for all class loaders. That lock is shared, and means
+ * nothing to other processes. On Windows, a directory cannot be opened, but this lock is not needed there: closing one
+ * channel keeps the locks of the others.
  */
 final class PrivateViews {
     static final String FOLLOWED = "followed-";
@@ -201,7 +202,10 @@ final class PrivateViews {
         }
     }
 
-    /** Deletes all views and this directory. If a view stays, so does the lock file, and the next {@link #create} tries again. */
+    /**
+     * Deletes all views and this directory. If a view stays, so does the lock file, and the next {@link #create} tries
+     * again.
+     */
     void delete() {
         try {
             deleteViews(tree -> tree);

@@ -41,8 +41,9 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The open {@link FollowedViews} of one group. Each runs a pass when a file with its prefix changes or an old view
- * loses its last reader: it makes one view for all changes since the last one, swaps it in, and removes the views that no reader needs.
- * Only a pass that could not make its view sets a timer, so an idle follower has no thread and polls nothing.
+ * loses its last reader: it makes one view for all changes since the last one, swaps it in, and removes the views that
+ * no reader needs. Only a pass that could not make its view sets a timer, so an idle follower has no thread and polls
+ * nothing.
  *
  * <p>Thread-safe. With a timer, the methods of {@link ManifestListener} never block.
  */
@@ -78,22 +79,27 @@ public final class ViewFollowers implements ManifestListener {
     /** The place of the next view. */
     @FunctionalInterface
     public interface NextView {
-        /** Returns a path that does not exist yet. Throws at the limit of views, so call this only if a view is needed. */
+        /**
+         * Returns a path that does not exist yet. Throws at the limit of views, so call this only if a view is needed.
+         */
         Path directory() throws IOException;
     }
 
     /** Makes the views of one prefix. */
     public interface Source {
         /**
-         * Makes a view at {@code next}, or returns null if it would equal {@code shown}. Throws {@link
-         * StorageException.Kind#BUSY} instead of waiting for a file or a leader. Only the call after such a failure may use
-         * a log index that is older than the call. If the file does not fit on the disk, the failure has a cause of the
-         * kind {@link StorageException.Kind#NO_ROOM}.
+         * Makes a view at {@code next}, or returns null if it would equal {@code shown}. Throws
+         * {@link StorageException.Kind#BUSY} instead of waiting for a file or a leader. Only the call after such a
+         * failure may use a log index that is older than the call. If the file does not fit on the disk, the failure
+         * has a cause of the kind {@link StorageException.Kind#NO_ROOM}.
          */
         @Nullable
         View make(NextView next, @Nullable View shown) throws StorageException, IOException;
 
-        /** Notes an edit with the prefix; null if any file may have changed. The apply thread calls this method, so it must not block. */
+        /**
+         * Notes an edit with the prefix; null if any file may have changed. The apply thread calls this method, so it
+         * must not block.
+         */
         default void note(@Nullable Edit edit) {}
 
         /** Returns true if the last view lacks an edit that was noted. */
@@ -101,7 +107,10 @@ public final class ViewFollowers implements ManifestListener {
             return false;
         }
 
-        /** Offers a directory without leases for reuse. Returns the directory that the caller must delete instead, or null. */
+        /**
+         * Offers a directory without leases for reuse. Returns the directory that the caller must delete instead, or
+         * null.
+         */
         default @Nullable Path reuse(Path unused) {
             return unused;
         }
@@ -110,7 +119,10 @@ public final class ViewFollowers implements ManifestListener {
         default void close() {}
     }
 
-    /** The log entry at {@code index} gives the path an entry, or none. An index of -1 means that only the file on this disk has changed. */
+    /**
+     * The log entry at {@code index} gives the path an entry, or none. An index of -1 means that only the file on this
+     * disk has changed.
+     */
     public record Edit(long index, FilePath path, @Nullable FileEntry entry) {}
 
     /** A view on the disk. */
@@ -145,7 +157,8 @@ public final class ViewFollowers implements ManifestListener {
      * Creates an instance without followers, which never gives up a view for space.
      *
      * @param threads runs the passes and the application's callbacks
-     * @param timer null: each pass runs at once on the thread that causes it, and a failed pass is repeated with the next change
+     * @param timer null: each pass runs at once on the thread that causes it, and a failed pass is repeated with the
+     *     next change
      * @param barrier supplies a log index that this node has applied, and that includes all earlier commits
      */
     public ViewFollowers(
@@ -204,7 +217,10 @@ public final class ViewFollowers implements ManifestListener {
                 .orElse(Duration.ZERO);
     }
 
-    /** The problem of the first follower that keeps failing. Missing files and leaders have their own reports. Never blocks. */
+    /**
+     * The problem of the first follower that keeps failing. Missing files and leaders have their own reports. Never
+     * blocks.
+     */
     public Optional<Problem> problem() {
         return followers.stream()
                 .flatMap(follower -> follower.problem().stream())
@@ -269,7 +285,10 @@ public final class ViewFollowers implements ManifestListener {
         }
     }
 
-    /** Makes no more views, and waits for those that are being linked. The last views stay until their followers are closed. */
+    /**
+     * Makes no more views, and waits for those that are being linked. The last views stay until their followers are
+     * closed.
+     */
     public void nodeClosed() {
         synchronized (this) {
             isNodeClosed = true;
@@ -300,8 +319,9 @@ public final class ViewFollowers implements ManifestListener {
         private final @Nullable Pacer pacer;
 
         /**
-         * Held during a pass, but not during a callback. Its holder owns the directory and the fields below. An executor
-         * cannot be the owner, because closing deletes the views before it returns, also after the node's threads have ended.
+         * Held during a pass, but not during a callback. Its holder owns the directory and the fields below. An
+         * executor cannot be the owner, because closing deletes the views before it returns, also after the node's
+         * threads have ended.
          */
         private final Lock passing = new ReentrantLock();
 

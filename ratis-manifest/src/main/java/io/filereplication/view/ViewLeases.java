@@ -29,7 +29,8 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The current view of one follower, and the readers that hold or await a lease. The follower's passes report their results here.
+ * The current view of one follower, and the readers that hold or await a lease. The follower's passes report their
+ * results here.
  *
  * <p>Thread-safe. The lock is never held across I/O, so a reader of an existing view does not wait for a pass.
  */
@@ -155,7 +156,9 @@ final class ViewLeases {
         return open.stream().anyMatch(lease -> lease.directory().equals(view));
     }
 
-    /** A pass has covered all changes up to {@code index}. {@code made} is null if the current view already had them. */
+    /**
+     * A pass has covered all changes up to {@code index}. {@code made} is null if the current view already had them.
+     */
     synchronized void succeeded(long index, @Nullable Made made) {
         failure = null;
         advice = null;

@@ -15,7 +15,9 @@ import org.apache.ratis.thirdparty.io.netty.handler.logging.LoggingHandler;
 public final class AcceptLogFix {
     private AcceptLogFix() {}
 
-    /** Replaces Netty's logger on the listening socket, which all groups of the server share. Idempotent. Never blocks. */
+    /**
+     * Replaces Netty's logger on the listening socket, which all groups of the server share. Idempotent. Never blocks.
+     */
     public static synchronized void apply(RaftServer.Division division) {
         PrivateAccess.ACCEPT_LOG.use(division, ratis -> {
             var bound = (ChannelFuture) ratis.call(division.getRaftServer().getDataStreamServerRpc(), "channelFuture");

@@ -33,23 +33,27 @@ import org.jspecify.annotations.Nullable;
 /**
  * Works around two bugs of a follower in Ratis 3.3.0.
  *
- * <p><b>It confirms log entries before they are on its disk.</b> This happens to entries that the leader sends again after a lost
- * connection, to those that replace entries of an earlier leader, and to the first of the log. If the disk then fails to write such an
- * entry, or the process ends, a committed change can be lost, and the follower never gets the entry again. The fix delays the
- * confirmation until the entries are on the disk. If that takes too long, it replaces the confirmation by a request to send
- * everything again that is not on disk. No thread of Ratis waits.
+ * <p><b>It confirms log entries before they are on its disk.</b> This happens to entries that the leader sends again
+ * after a lost connection, to those that replace entries of an earlier leader, and to the first of the log. If the disk
+ * then fails to write such an entry, or the process ends, a committed change can be lost, and the follower never gets
+ * the entry again. The fix delays the confirmation until the entries are on the disk. If that takes too long, it
+ * replaces the confirmation by a request to send everything again that is not on disk. No thread of Ratis waits.
  *
- * <p><b>It commits one entry too many if a request names no previous entry.</b> Requests with the first entries of the log are of
- * this kind, and some heartbeats. That entry may come from an earlier leader and may never have been committed. The follower then
- * rejects the leader's entry forever, even after a restart. This happens in new groups on busy machines, if the first leader loses
- * its quorum at once. The fix lowers the commit index in such requests to the last entry that they contain. Ratis's own
- * calculation then gives the right result: see {@code ServerImplUtils.effectiveCommitIndex}.
+ * <p><b>It commits one entry too many if a request names no previous entry.</b> Requests with the first entries of the
+ * log are of this kind, and some heartbeats. That entry may come from an earlier leader and may never have been
+ * committed. The follower then rejects the leader's entry forever, even after a restart. This happens in new groups on
+ * busy machines, if the first leader loses its quorum at once. The fix lowers the commit index in such requests to the
+ * last entry that they contain. Ratis's own calculation then gives the right result: see
+ * {@code ServerImplUtils.effectiveCommitIndex}.
  */
 public final class AppendEntriesFix implements ServerInterceptor {
     /** After this time, the leader is told the truth instead. It then sends the entries again, with growing pauses. */
     private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(1);
 
-    /** Polls the flush index again soon, on a timer that is never closed. A server can outlive the plugin, and needs the fix until its end. */
+    /**
+     * Polls the flush index again soon, on a timer that is never closed. A server can outlive the plugin, and needs the
+     * fix until its end.
+     */
     private static final Executor SOON = Timeouts.after(Duration.ofMillis(1));
 
     private final Supplier<@Nullable RaftServer> server;
@@ -97,9 +101,10 @@ public final class AppendEntriesFix implements ServerInterceptor {
     }
 
     /**
-     * If the request replaces entries of an earlier leader, gives it to Ratis here, and notes the replacement until it is on the
-     * disk. Until then, Ratis's flush index still counts the old entries. Only this call has a future that ends with the
-     * replacement: a reply is lost with its connection. Ratis then gets the request again as usual, and finds all entries there.
+     * If the request replaces entries of an earlier leader, gives it to Ratis here, and notes the replacement until it
+     * is on the disk. Until then, Ratis's flush index still counts the old entries. Only this call has a future that
+     * ends with the replacement: a reply is lost with its connection. Ratis then gets the request again as usual, and
+     * finds all entries there.
      */
     private void replaceEntries(AppendEntriesRequestProto request) {
         RaftServer running = server.get();
@@ -131,8 +136,8 @@ public final class AppendEntriesFix implements ServerInterceptor {
     }
 
     /**
-     * Ratis rejects a request while another thread writes to the log. After a lost connection, a leader's old and new connection may bring
-     * the same entries at the same time. The other thread has noted its own replacement.
+     * Ratis rejects a request while another thread writes to the log. After a lost connection, a leader's old and new
+     * connection may bring the same entries at the same time. The other thread has noted its own replacement.
      */
     private static boolean isRejected(Throwable failure) {
         return failure.getCause() instanceof IllegalStateException;
@@ -166,7 +171,10 @@ public final class AppendEntriesFix implements ServerInterceptor {
         }
     }
 
-    /** Returns the reply if it is true, and null if it may become true soon. After {@code end}, returns a true reply instead. */
+    /**
+     * Returns the reply if it is true, and null if it may become true soon. After {@code end}, returns a true reply
+     * instead.
+     */
     private @Nullable AppendEntriesReplyProto settled(AppendEntriesReplyProto reply, long end) {
         RaftServer running = server.get();
         if (running == null || reply.getResult() != AppendResult.SUCCESS) {
@@ -197,7 +205,10 @@ public final class AppendEntriesFix implements ServerInterceptor {
         return log == null ? RaftLog.INVALID_LOG_INDEX : Math.min(unreplaced, log.getFlushIndex());
     }
 
-    /** Sends the replies of one stream in their order. The first one that waits for the disk delays the others, except heartbeats. */
+    /**
+     * Sends the replies of one stream in their order. The first one that waits for the disk delays the others, except
+     * heartbeats.
+     */
     private final class Replies<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private final Queue<Waiting> waiting = new ArrayDeque<>();
 

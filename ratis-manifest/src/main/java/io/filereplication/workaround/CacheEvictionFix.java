@@ -6,7 +6,10 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.AwaitToRun;
 import org.apache.ratis.util.LifeCycle;
 
-/** Ratis 3.3.0 holds the lock of a log while it waits for the log's eviction thread, which may wait for that lock (RATIS-2719). */
+/**
+ * Ratis 3.3.0 holds the lock of a log while it waits for the log's eviction thread, which may wait for that lock
+ * (RATIS-2719).
+ */
 public final class CacheEvictionFix {
     private CacheEvictionFix() {}
 

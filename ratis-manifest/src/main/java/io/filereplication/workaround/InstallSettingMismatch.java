@@ -22,11 +22,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps a follower quiet while its leader has the other value of {@code raft.server.log.appender.install.snapshot.enabled}, as during a
- * rolling upgrade. Ratis 3.3.0 replies {@code CONF_MISMATCH}, the leader retries at once, and both log an error each time.
+ * Keeps a follower quiet while its leader has the other value of
+ * {@code raft.server.log.appender.install.snapshot.enabled}, as during a rolling upgrade. Ratis 3.3.0 replies
+ * {@code CONF_MISMATCH}, the leader retries at once, and both log an error each time.
  *
- * <p>This interceptor ends such a call after a pause and without a reply, and reports the cause once a minute. No reply is both safe and
- * quiet: a leader that streams a snapshot counts it as installed after replies such as {@code IN_PROGRESS}, and logs the failures.
+ * <p>This interceptor ends such a call after a pause and without a reply, and reports the cause once a minute. No reply
+ * is both safe and quiet: a leader that streams a snapshot counts it as installed after replies such as
+ * {@code IN_PROGRESS}, and logs the failures.
  */
 public final class InstallSettingMismatch extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(InstallSettingMismatch.class);

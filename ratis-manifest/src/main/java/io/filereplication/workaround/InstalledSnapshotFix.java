@@ -19,9 +19,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Works around a bug of Ratis 3.3.0 that lets the members' states differ: a follower that installs a snapshot keeps the entries
- * of its log before the end of the snapshot, also those that were never committed. Later it may become the leader, and send them to
- * a member that lacks them. That member applies them.
+ * Works around a bug of Ratis 3.3.0 that lets the members' states differ: a follower that installs a snapshot keeps the
+ * entries of its log before the end of the snapshot, also those that were never committed. Later it may become the
+ * leader, and send them to a member that lacks them. That member applies them.
  *
  * <pre>
  *   log of a former leader     1:0 1:1 1:2 1:3 1:4 1:5     (term:index; entries from 1:1 on were never committed)
@@ -30,10 +30,11 @@ import org.slf4j.LoggerFactory;
  *   log with this fix                          2:4
  * </pre>
  *
- * <p>The last entry of a snapshot is committed. If the log has another entry there, that one and all later ones were never
- * committed. The fix removes them and rejects the snapshot, which the leader then sends again. Ratis now sees a log that ends before
- * the snapshot, and removes all of it. If the log has the same entry there, it needs no snapshot: the fix tells Ratis that this
- * entry is committed, and Ratis tells the leader. Otherwise Ratis would close the group on this server at the next entry.
+ * <p>The last entry of a snapshot is committed. If the log has another entry there, that one and all later ones were
+ * never committed. The fix removes them and rejects the snapshot, which the leader then sends again. Ratis now sees a
+ * log that ends before the snapshot, and removes all of it. If the log has the same entry there, it needs no snapshot:
+ * the fix tells Ratis that this entry is committed, and Ratis tells the leader. Otherwise Ratis would close the group
+ * on this server at the next entry.
  */
 public final class InstalledSnapshotFix extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(InstalledSnapshotFix.class);
@@ -106,7 +107,10 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
         return false;
     }
 
-    /** A notification does not name the snapshot. If the state machine has installed one by itself, it is the newest that it has. */
+    /**
+     * A notification does not name the snapshot. If the state machine has installed one by itself, it is the newest
+     * that it has.
+     */
     private @Nullable TermIndex endOfSnapshot(
             InstallSnapshotRequestProto request, RaftServer running, RaftGroupId group) {
         if (request.hasSnapshotChunk()) {

@@ -11,14 +11,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Works around a bug of Ratis 3.3.0 that stops a follower when a leader that is being removed notifies it to install a snapshot.
- * {@code SnapshotInstallationHandler} marks the installation as in progress, searches the leader among the new peers of the
- * notification's configuration, throws, and never resets the mark. The follower then rejects all entries. If the new configuration
- * needs that follower for a quorum, the group commits nothing more.
+ * Works around a bug of Ratis 3.3.0 that stops a follower when a leader that is being removed notifies it to install a
+ * snapshot. {@code SnapshotInstallationHandler} marks the installation as in progress, searches the leader among the
+ * new peers of the notification's configuration, throws, and never resets the mark. The follower then rejects all
+ * entries. If the new configuration needs that follower for a quorum, the group commits nothing more.
  *
- * <p>The fix passes the notification without its configuration. The follower still needs the configuration, because its log entry may
- * be inside the snapshot. So Ratis first gets a copy of the notification with an invalid term: it rejects that copy before it sets
- * the mark, logs a warning, and then adopts and stores the configuration, as it does after every notification.
+ * <p>The fix passes the notification without its configuration. The follower still needs the configuration, because its
+ * log entry may be inside the snapshot. So Ratis first gets a copy of the notification with an invalid term: it rejects
+ * that copy before it sets the mark, logs a warning, and then adopts and stores the configuration, as it does after
+ * every notification.
  */
 public final class LeavingLeaderFix extends SnapshotInterceptor {
     private static final Logger LOG = LoggerFactory.getLogger(LeavingLeaderFix.class);
@@ -26,7 +27,9 @@ public final class LeavingLeaderFix extends SnapshotInterceptor {
 
     private final Supplier<@Nullable RaftServer> server;
 
-    /** {@code server} returns null until the server is known; until then, the notifications of a leaving leader fail. */
+    /**
+     * {@code server} returns null until the server is known; until then, the notifications of a leaving leader fail.
+     */
     public LeavingLeaderFix(Supplier<@Nullable RaftServer> server) {
         this.server = server;
     }
@@ -50,7 +53,9 @@ public final class LeavingLeaderFix extends SnapshotInterceptor {
                         .noneMatch(peer -> peer.getId().equals(leader));
     }
 
-    /** Returns true if Ratis has adopted the configuration, or must not adopt it because the sender is a former leader. */
+    /**
+     * Returns true if Ratis has adopted the configuration, or must not adopt it because the sender is a former leader.
+     */
     private boolean deliverConfiguration(InstallSnapshotRequestProto request) {
         RaftServer running = server.get();
         if (running == null) {

@@ -20,9 +20,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Stands in for a group that the server finds on its disk while it starts, but that has no state machine. Usually the server removed
- * the group earlier and left its directory. Ratis starts every such group, and does not start at all if one of them has no
- * state machine. So this object removes the group from the server again as soon as the server runs. The directory stays.
+ * Stands in for a group that the server finds on its disk while it starts, but that has no state machine. Usually the
+ * server removed the group earlier and left its directory. Ratis starts every such group, and does not start at all if
+ * one of them has no state machine. So this object removes the group from the server again as soon as the server runs.
+ * The directory stays.
  *
  * <p>The group must not run, because this voter would elect leaders but hold no files.
  */
@@ -35,12 +36,15 @@ public final class LeftOverGroup {
     /**
      * Returns a state machine that removes its group from the server, and logs an error with {@code advice}.
      *
-     * @param purgedIndex the index before the first entry of the log. Never more, because Ratis purges a log that ends before the snapshot
+     * @param purgedIndex the index before the first entry of the log. Never more, because Ratis purges a log that ends
+     *     before the snapshot
      * @param afterRemoval runs when Ratis has unlocked the directory, or the removal has failed
      */
     public static StateMachine stateMachine(long purgedIndex, String advice, Runnable afterRemoval) {
         return new BaseStateMachine() {
-            /** Without a snapshot, Ratis would wait for the purged entries in a busy loop, and never close the group. */
+            /**
+             * Without a snapshot, Ratis would wait for the purged entries in a busy loop, and never close the group.
+             */
             @Override
             public @Nullable SnapshotInfo getLatestSnapshot() {
                 return purgedIndex < 0 ? null : new FileListSnapshotInfo(List.of(), 0, purgedIndex);

@@ -17,13 +17,14 @@ import org.jspecify.annotations.Nullable;
  * Completes the addition of a listener, which Ratis 3.3.0 leaves unfinished on both sides.
  *
  * <ul>
- *   <li>The leader treats the listener as staged until its term ends. While that listener is down, no member can be added, and after
- *       such a failure the leader sends no more entries to any listener that it has added.
- *   <li>A server becomes a listener only at its start. A node that is added with an older log stays a follower, and closes its group at
- *       the next election.
+ *   <li>The leader treats the listener as staged until its term ends. While that listener is down, no member can be
+ *       added, and after such a failure the leader sends no more entries to any listener that it has added.
+ *   <li>A server becomes a listener only at its start. A node that is added with an older log stays a follower, and
+ *       closes its group at the next election.
  * </ul>
  *
- * <p>Ratis has no API for either state. If a version of Ratis has other private methods, {@link PrivateAccess} reports that.
+ * <p>Ratis has no API for either state. If a version of Ratis has other private methods, {@link PrivateAccess} reports
+ * that.
  */
 public final class ListenerFix {
     private ListenerFix() {}
@@ -56,7 +57,10 @@ public final class ListenerFix {
         });
     }
 
-    /** Returns the role that the configuration gives this server, or null if no change is due. A voter of a joint configuration votes. */
+    /**
+     * Returns the role that the configuration gives this server, or null if no change is due. A voter of a joint
+     * configuration votes.
+     */
     private static @Nullable RaftPeerRole dueRole(RaftServer.Division division) {
         DivisionInfo info = division.getInfo();
         RaftConfiguration configuration = division.getRaftConf();

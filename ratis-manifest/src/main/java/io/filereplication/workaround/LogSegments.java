@@ -23,8 +23,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The files of a group's Raft log, before Ratis 3.3.0 opens them. If Ratis was interrupted while it renamed or deleted files, it
- * does not start again, or rejects all new entries. This class finishes such work:
+ * The files of a group's Raft log, before Ratis 3.3.0 opens them. If Ratis was interrupted while it renamed or deleted
+ * files, it does not start again, or rejects all new entries. This class finishes such work:
  *
  * <pre>
  *   log_0-9, log_inprogress_10               a complete log
@@ -107,8 +107,8 @@ public final class LogSegments {
     }
 
     /**
-     * Closes each open file that another one follows. Does nothing unless the first file ends where the next one begins, and is not
-     * newer: otherwise the next file may be a leftover of entries that were replaced.
+     * Closes each open file that another one follows. Does nothing unless the first file ends where the next one
+     * begins, and is not newer: otherwise the next file may be a leftover of entries that were replaced.
      */
     public void close() throws IOException {
         for (int i = 0; i < segments.size() - 1; i++) {
@@ -156,8 +156,8 @@ public final class LogSegments {
     }
 
     /**
-     * Deletes files that are followed by a gap, or all if the complete log ends before the snapshot at {@code snapshot}. The snapshot
-     * must be loaded already, and contains all these entries.
+     * Deletes files that are followed by a gap, or all if the complete log ends before the snapshot at
+     * {@code snapshot}. The snapshot must be loaded already, and contains all these entries.
      */
     public void deleteCovered(long snapshot) throws IOException {
         if (segments.isEmpty() || start() > snapshot + 1) {

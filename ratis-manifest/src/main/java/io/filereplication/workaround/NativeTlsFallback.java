@@ -10,13 +10,17 @@ import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Makes a gRPC server use Java's TLS if the native library cannot be loaded, as from a temporary directory with {@code noexec}. Ratis 3.3.0 then
- * fails with an {@link UnsatisfiedLinkError}. Its clients and its data stream fall back by themselves.
+ * Makes a gRPC server use Java's TLS if the native library cannot be loaded, as from a temporary directory with
+ * {@code noexec}. Ratis 3.3.0 then fails with an {@link UnsatisfiedLinkError}. Its clients and its data stream fall
+ * back by themselves.
  */
 public final class NativeTlsFallback {
     private NativeTlsFallback() {}
 
-    /** If needed, replaces each configuration that names no provider. Does not load the library for a server without TLS. */
+    /**
+     * If needed, replaces each configuration that names no provider. Does not load the library for a server without
+     * TLS.
+     */
     public static void apply(Parameters parameters) {
         replace(parameters, GrpcConfigKeys.TLS.conf(parameters), GrpcConfigKeys.TLS::setConf);
         replace(parameters, GrpcConfigKeys.Server.tlsConf(parameters), GrpcConfigKeys.Server::setTlsConf);

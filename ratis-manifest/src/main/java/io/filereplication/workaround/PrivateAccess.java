@@ -31,8 +31,9 @@ import org.slf4j.LoggerFactory;
 /**
  * The private members of Ratis that one workaround uses.
  *
- * <p>All reflection into Ratis is declared here, and looked up when the first plugin is built. If a member is missing, the workaround is
- * off, and the log and the status say so. The state is static, because it depends only on the class path. Thread-safe.
+ * <p>All reflection into Ratis is declared here, and looked up when the first plugin is built. If a member is missing,
+ * the workaround is off, and the log and the status say so. The state is static, because it depends only on the class
+ * path. Thread-safe.
  */
 public final class PrivateAccess {
     private static final Logger LOG = LoggerFactory.getLogger(PrivateAccess.class);
@@ -166,7 +167,10 @@ public final class PrivateAccess {
     private final AtomicReference<@Nullable Problem> problem = new AtomicReference<>();
     private final AtomicBoolean hasRatisThrown = new AtomicBoolean();
 
-    /** A method, or a field if {@code parameters} is null. {@code owner} is a class of Ratis's server, or has its package below Ratis's root. */
+    /**
+     * A method, or a field if {@code parameters} is null. {@code owner} is a class of Ratis's server, or has its
+     * package below Ratis's root.
+     */
     private record Member(
             String owner,
             String name,
@@ -236,7 +240,10 @@ public final class PrivateAccess {
                         + ". Use Ratis 3.3.0, or " + wayOut));
     }
 
-    /** Runs {@code use} for this division, unless the workaround is off. Switches it off if Ratis's objects are not as expected. Returns true on success. */
+    /**
+     * Runs {@code use} for this division, unless the workaround is off. Switches it off if Ratis's objects are not as
+     * expected. Returns true on success.
+     */
     boolean use(RaftServer.Division division, Use use) {
         return use(division.getMemberId(), use);
     }

@@ -22,7 +22,9 @@ public final class QuorumLimitsFix {
 
     private QuorumLimitsFix() {}
 
-    /** Restores Ratis's defaults. Call this about once a second, because each new leader reads the gap. Never blocks. */
+    /**
+     * Restores Ratis's defaults. Call this about once a second, because each new leader reads the gap. Never blocks.
+     */
     public static void apply(RaftServer.Division division) {
         PrivateAccess.QUORUM_LIMITS.use(division, ratis -> {
             if (((TimeDuration) ratis.call(division, "leaderStepDownWaitTime")).compareTo(MAX_WAIT) > 0) {

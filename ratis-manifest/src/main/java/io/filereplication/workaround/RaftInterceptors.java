@@ -9,17 +9,17 @@ import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Puts this library's interceptors in front of Ratis's gRPC server. They see each message of other members before Ratis does, and
- * each reply after Ratis. Each interceptor has one job. One that is also a
- * {@link ServerTransportFilter} is notified of new connections.
+ * Puts this library's interceptors in front of Ratis's gRPC server. They see each message of other members before Ratis
+ * does, and each reply after Ratis. Each interceptor has one job. One that is also a {@link ServerTransportFilter} is
+ * notified of new connections.
  */
 public final class RaftInterceptors implements GrpcServices.Customizer {
     private final GrpcServices.Customizer next;
     private final List<ServerInterceptor> interceptors;
 
     /**
-     * @param next the application's own customizer, or null. Its interceptors see each request first, because they
-     *     may control the access
+     * @param next the application's own customizer, or null. Its interceptors see each request first, because they may
+     *     control the access
      * @param interceptors the last one is nearest to the network: it sees requests first and replies last
      */
     public RaftInterceptors(GrpcServices.@Nullable Customizer next, List<ServerInterceptor> interceptors) {

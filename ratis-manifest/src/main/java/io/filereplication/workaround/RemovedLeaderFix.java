@@ -7,8 +7,9 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Ends a deadlock of Ratis 3.3.0. A leader that has removed itself closes its group while it holds the group's lock. As
- * its last step, it waits up to a day for the running requests, although a write among them needs that lock. The removal
- * of the group from the server would wait just as long. An interrupt makes Ratis skip the wait, and the write then fails.
+ * its last step, it waits up to a day for the running requests, although a write among them needs that lock. The
+ * removal of the group from the server would wait just as long. An interrupt makes Ratis skip the wait, and the write
+ * then fails.
  *
  * <p>One object watches one group. Thread-safe.
  */

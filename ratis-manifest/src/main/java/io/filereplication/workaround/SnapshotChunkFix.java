@@ -37,7 +37,9 @@ public final class SnapshotChunkFix {
         }
     }
 
-    /** Replaces the limit 0 for chunks in flight. It means "unlimited", but Ratis multiplies each chunk's timeout by it. */
+    /**
+     * Replaces the limit 0 for chunks in flight. It means "unlimited", but Ratis multiplies each chunk's timeout by it.
+     */
     public static void limitChunksInFlight(RaftProperties properties, Consumer<String> log) {
         String key = GrpcConfigKeys.Server.INSTALL_SNAPSHOT_REQUEST_ELEMENT_LIMIT_KEY;
         int byDefault = GrpcConfigKeys.Server.INSTALL_SNAPSHOT_REQUEST_ELEMENT_LIMIT_DEFAULT;

@@ -23,8 +23,8 @@ public abstract class SnapshotInterceptor implements ServerInterceptor {
     }
 
     /**
-     * After a rejection, Ratis sees neither a later request nor the end of the requests, because it would reply on a closed call. gRPC calls the
-     * methods one after another.
+     * After a rejection, Ratis sees neither a later request nor the end of the requests, because it would reply on a
+     * closed call. gRPC calls the methods one after another.
      */
     protected final class Call<Q> extends SimpleForwardingServerCallListener<Q> {
         private final ServerCall<Q, ?> call;

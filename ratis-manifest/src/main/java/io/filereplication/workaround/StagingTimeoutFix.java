@@ -14,9 +14,9 @@ import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 /**
  * Ends a change of members whose new node has fallen silent.
  *
- * <p>A leader of Ratis 3.3.0 checks its staging timeout only if the new node replies, or if nothing is committed for an election timeout.
- * So a busy group waits for a dead node for ever, and rejects every other change. The change exists only in the leader's memory until the
- * node has caught up, and ends with the leader's term.
+ * <p>A leader of Ratis 3.3.0 checks its staging timeout only if the new node replies, or if nothing is committed for an
+ * election timeout. So a busy group waits for a dead node for ever, and rejects every other change. The change exists
+ * only in the leader's memory until the node has caught up, and ends with the leader's term.
  */
 public final class StagingTimeoutFix {
     private static final long STEP_DOWN_MILLIS = 3_000;

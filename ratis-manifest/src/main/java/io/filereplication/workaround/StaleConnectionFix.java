@@ -28,9 +28,10 @@ import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Replaces a server's connection to a peer if it delivers nothing. Ratis 3.3.0 keeps that connection whatever times out on it. TCP and gRPC
- * double their pauses during a partition, up to two minutes, so votes and log entries would wait about as long again after the repair. If a
- * firewall has forgotten the connection, they wait even longer, while heartbeats pass on a connection of their own.
+ * Replaces a server's connection to a peer if it delivers nothing. Ratis 3.3.0 keeps that connection whatever times out
+ * on it. TCP and gRPC double their pauses during a partition, up to two minutes, so votes and log entries would wait
+ * about as long again after the repair. If a firewall has forgotten the connection, they wait even longer, while
+ * heartbeats pass on a connection of their own.
  *
  * <p>The same applies if the peer's name has moved to another address, and another server replies at the old one.
  *
@@ -42,7 +43,10 @@ public final class StaleConnectionFix {
 
     private static final Set<Status.Code> NO_REPLY = Set.of(Status.Code.DEADLINE_EXCEEDED, Status.Code.UNAVAILABLE);
 
-    /** No server has this method, so gRPC itself replies. That needs no disk, lock or group of the peer, and Ratis logs nothing. */
+    /**
+     * No server has this method, so gRPC itself replies. That needs no disk, lock or group of the peer, and Ratis logs
+     * nothing.
+     */
     private static final MethodDescriptor<?, ReadIndexReplyProto> PING =
             RaftServerProtocolServiceGrpc.getReadIndexMethod().toBuilder()
                     .setFullMethodName("filereplication/ping")
@@ -55,7 +59,10 @@ public final class StaleConnectionFix {
         this.scheduler = scheduler;
     }
 
-    /** Replaces the connection if a request on it gets no reply from the peer's address, and {@code isStalled} is then still true. */
+    /**
+     * Replaces the connection if a request on it gets no reply from the peer's address, and {@code isStalled} is then
+     * still true.
+     */
     public void test(RaftServer.Division division, RaftPeerId peer, BooleanSupplier isStalled) {
         RaftServer server = division.getRaftServer();
         Runnable onStale = () -> {
@@ -99,7 +106,9 @@ public final class StaleConnectionFix {
         call.halfClose();
     }
 
-    /** Returns true if the host of {@code authority} resolves only to addresses other than {@code connected}. Blocks. */
+    /**
+     * Returns true if the host of {@code authority} resolves only to addresses other than {@code connected}. Blocks.
+     */
     static boolean hasMoved(String authority, InetAddress connected) {
         try {
             return Stream.of(InetAddress.getAllByName(authority.replaceFirst(":\\d+$", "")))

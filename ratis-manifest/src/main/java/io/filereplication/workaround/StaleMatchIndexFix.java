@@ -18,14 +18,16 @@ import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 
 /**
- * Lets a follower catch up whose log is shorter than the leader's match index for it. In Ratis 3.3.0, each {@code INCONSISTENCY} reply to a
- * heartbeat resets the next index to that stale match index, and so undoes the reply to an append, possibly for ever.
+ * Lets a follower catch up whose log is shorter than the leader's match index for it. In Ratis 3.3.0, each
+ * {@code INCONSISTENCY} reply to a heartbeat resets the next index to that stale match index, and so undoes the reply
+ * to an append, possibly for ever.
  *
- * <p>The fix turns these replies into {@code SUCCESS}, which confirms nothing: the reply has no match index, and its RPC stays unsuccessful, so it
- * does not count for a read index either. The next append finds the end of the log. A node causes one when it opens its writer session.
+ * <p>The fix turns these replies into {@code SUCCESS}, which confirms nothing: the reply has no match index, and its
+ * RPC stays unsuccessful, so it does not count for a read index either. The next append finds the end of the log. A
+ * node causes one when it opens its writer session.
  *
- * <p>Other followers keep the original reply, because it tells the leader of an idle group that an append was lost.
- * So do the groups without files of a program that has its own RPC type. Its log appender may recover from exactly this
+ * <p>Other followers keep the original reply, because it tells the leader of an idle group that an append was lost. So
+ * do the groups without files of a program that has its own RPC type. Its log appender may recover from exactly this
  * reply, as ArcadeDB's does, and no writer session would cause an append there.
  */
 public final class StaleMatchIndexFix implements ServerInterceptor {
@@ -35,8 +37,9 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
 
     /**
      * @param hasFiles true for a group whose log has a manifest. Must not block
-     * @param hasLostEntries true while this node knows that its log of the group is shorter than it was. Must not block. The fix also notices a
-     *     loss by itself if the leader remembers a commit index of this node that the log does not reach
+     * @param hasLostEntries true while this node knows that its log of the group is shorter than it was. Must not
+     *     block. The fix also notices a loss by itself if the leader remembers a commit index of this node that the log
+     *     does not reach
      */
     public StaleMatchIndexFix(
             RaftProperties properties, Predicate<RaftGroupId> hasFiles, Predicate<RaftGroupId> hasLostEntries) {

@@ -25,8 +25,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The operations of a {@link FileChange} before its commit, with the rules that a real node and the fake share. A subclass has the bytes.
- * Not thread-safe.
+ * The operations of a {@link FileChange} before its commit, with the rules that a real node and the fake share. A
+ * subclass has the bytes. Not thread-safe.
  */
 public abstract class ChangeDraft implements FileChange {
     /** Marks a change that is valid in every round, because it puts no file. Real rounds begin with 1. */
@@ -285,7 +285,9 @@ public abstract class ChangeDraft implements FileChange {
         return deleted;
     }
 
-    /** The failure of this change after {@code manifest} has rejected it. {@code present} has the entries of its paths. */
+    /**
+     * The failure of this change after {@code manifest} has rejected it. {@code present} has the entries of its paths.
+     */
     public ChangeRefusedException rejection(Outcome outcome, Map<FilePath, FileEntry> present, Manifest manifest) {
         if (outcome == Outcome.INVALID) {
             return new ChangeRefusedException(

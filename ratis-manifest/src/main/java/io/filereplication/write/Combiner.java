@@ -15,19 +15,24 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Takes the small changes of this node through their steps together, in batches. A batch shares a hold request for each voter, a
- * poll, the fsync of a directory, a log entry and a switch, which cost more than its files.
+ * Takes the small changes of this node through their steps together, in batches. A batch shares a hold request for each
+ * voter, a poll, the fsync of a directory, a log entry and a switch, which cost more than its files.
  *
- * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. If its bytes are enough to occupy the link, it begins
- * as soon as the members have fetched this one, so that the link is not idle during the commit. Nobody waits after a batch of one caller. Changes that are not
- * ready with their batch continue alone, so a full disk or a filter delays nobody else. A silent voter that all changes of a batch need delays
+ * <p>The next batch begins when the log has decided this one and its callers have returned, or when it is full. If its
+ * bytes are enough to occupy the link, it begins as soon as the members have fetched this one, so that the link is not
+ * idle during the commit. Nobody waits after a batch of one caller. Changes that are not ready with their batch
+ * continue alone, so a full disk or a filter delays nobody else. A silent voter that all changes of a batch need delays
  * the next batch up to its timeout.
  *
- * <p>This class decides only <em>when</em> a step runs. Each {@link LocalCommit} decides whether it may enter the log, and has its own outcome.
- * Thread-safe. The limit of puts and the capacity of the {@link Writer} bound the waiting changes.
+ * <p>This class decides only <em>when</em> a step runs. Each {@link LocalCommit} decides whether it may enter the log,
+ * and has its own outcome. Thread-safe. The limit of puts and the capacity of the {@link Writer} bound the waiting
+ * changes.
  */
 final class Combiner {
-    /** A batch delays the next one at most this many times as long as the last one took, within the two limits. A member or the log may hang, but a fixed time would split the batches of an overloaded node. */
+    /**
+     * A batch delays the next one at most this many times as long as the last one took, within the two limits. A member
+     * or the log may hang, but a fixed time would split the batches of an overloaded node.
+     */
     private static final int MAX_SLOWDOWN = 4;
 
     static final Duration MIN_TIMEOUT = Duration.ofMillis(100);
@@ -88,7 +93,10 @@ final class Combiner {
         return operations <= Protocol.MAX_HELD_FILES && bytes <= Chain.COMBINED_BYTES;
     }
 
-    /** Commits a change. Blocks while its bytes are synced, and while the writer has no capacity for a change that needs no other member. */
+    /**
+     * Commits a change. Blocks while its bytes are synced, and while the writer has no capacity for a change that needs
+     * no other member.
+     */
     void commit(LocalCommit commit) {
         Change change = commit.change();
         int operations = change.puts().size() + change.deletes().size();
@@ -190,7 +198,10 @@ final class Combiner {
                 .whenCompleteAsync((all, failure) -> log(run), scheduler::executeSoon);
     }
 
-    /** Sends the hold requests, and one poll for all conditions. Completes when waiting for more responses would delay the others. */
+    /**
+     * Sends the hold requests, and one poll for all conditions. Completes when waiting for more responses would delay
+     * the others.
+     */
     private CompletableFuture<?> holdAndPoll(List<LocalCommit> commits) {
         List<CompletableFuture<?>> steps = new ArrayList<>();
         List<Need> needs = commits.stream()
@@ -232,8 +243,8 @@ final class Combiner {
     }
 
     /**
-     * Lets the next batch wait for the callers of this one, which would otherwise split into groups that alternate. They get as long as this
-     * batch took up to its log entry, which includes the time for their switch.
+     * Lets the next batch wait for the callers of this one, which would otherwise split into groups that alternate.
+     * They get as long as this batch took up to its log entry, which includes the time for their switch.
      */
     private synchronized void end(Run run, int callers) {
         long tookNanos = scheduler.nanoTime() - run.begunNanos();

@@ -21,7 +21,10 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Makes new files of registered ones, for copies, moves and concatenations. Waits for sources that are still on their way to this node. */
+/**
+ * Makes new files of registered ones, for copies, moves and concatenations. Waits for sources that are still on their
+ * way to this node.
+ */
 record FileCopier(LocalNode node) {
 
     private static final Duration POLL = Duration.ofMillis(20);

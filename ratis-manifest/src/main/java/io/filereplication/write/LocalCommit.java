@@ -29,7 +29,8 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state machine that takes one change from its first byte to its result. This file has all transitions, in the order of its way.
+ * The state machine that takes one change from its first byte to its result. This file has all transitions, in the
+ * order of its way.
  *
  * <pre>
  *   1 OPEN --2--> SYNCING --3--> AWAITS_QUORUM --4--> PROPOSED --5--> (AWAITS_COPIES) --6--> PUBLISHING --> ENDED
@@ -40,22 +41,28 @@ import org.jspecify.annotations.Nullable;
  * <p><b>An acknowledged put is safe</b> for three reasons:
  *
  * <ol>
- *   <li>{@link #requireSafe} lets the change into the log only if a quorum, by default a majority of the voters, has its bytes durably.
- *       This node keeps its copy until the log has decided. If it crashes, its next process first makes the log reject all late entries.
- *       Each other holder has promised to keep its copy until a round of the manifest is over ({@code WriteQuorum}).
- *   <li>The change names that round, and the log registers new content only while the round lasts ({@code ChangePlan}). A holder therefore
- *       applies the registration before the end of the round, and from then on keeps the file because it is registered.
+ *   <li>{@link #requireSafe} lets the change into the log only if a quorum, by default a majority of the voters, has
+ *       its bytes durably. This node keeps its copy until the log has decided. If it crashes, its next process first
+ *       makes the log reject all late entries. Each other holder has promised to keep its copy until a round of the
+ *       manifest is over ({@code WriteQuorum}).
+ *   <li>The change names that round, and the log registers new content only while the round lasts ({@code ChangePlan}).
+ *       A holder therefore applies the registration before the end of the round, and from then on keeps the file
+ *       because it is registered.
  *   <li>The caller gets its entries only after this node has applied the committed log entry.
  * </ol>
  *
- * <p>A failure or a caller that gives up ends the change without effect, until the {@link Writer} sends it. Afterwards only the log ends it, even
- * if the caller no longer waits.
+ * <p>A failure or a caller that gives up ends the change without effect, until the {@link Writer} sends it. Afterwards
+ * only the log ends it, even if the caller no longer waits.
  *
- * <p>The steps run one after another, each on the thread that has ended the step before, so they need no lock and no thread of their own. The
- * {@link Combiner} decides when steps 2 to 4 run, so that small changes share them. No step throws.
+ * <p>The steps run one after another, each on the thread that has ended the step before, so they need no lock and no
+ * thread of their own. The {@link Combiner} decides when steps 2 to 4 run, so that small changes share them. No step
+ * throws.
  */
 final class LocalCommit {
-    /** A caller waits at most this long until its files are published here. A full disk or an unexpected directory can prevent that. */
+    /**
+     * A caller waits at most this long until its files are published here. A full disk or an unexpected directory can
+     * prevent that.
+     */
     private static final Duration PUBLISH_TIMEOUT = Duration.ofSeconds(30);
 
     private enum State {
@@ -67,7 +74,10 @@ final class LocalCommit {
         AWAITS_QUORUM,
         /** The writer has the change, which may take effect at any time. */
         PROPOSED,
-        /** The change has taken effect on content that was registered already, and some of its holders may not keep that. */
+        /**
+         * The change has taken effect on content that was registered already, and some of its holders may not keep
+         * that.
+         */
         AWAITS_COPIES,
         /** The change has taken effect, and the puller gives the files their paths. */
         PUBLISHING,
@@ -78,7 +88,10 @@ final class LocalCommit {
         }
     }
 
-    /** The result for the caller, who gives up by cancelling it. It also fails when the writer's timeout is over or the node is closed. */
+    /**
+     * The result for the caller, who gives up by cancelling it. It also fails when the writer's timeout is over or the
+     * node is closed.
+     */
     final CompletableFuture<List<FileEntry>> result = new CompletableFuture<>();
     /** The targets of moves and copies. For them, a holder may trust a registered file. */
     final Set<FilePath> reused = new HashSet<>();
@@ -119,7 +132,10 @@ final class LocalCommit {
         this.openedAt = node.clock().instant();
     }
 
-    /** The only place that releases the bytes. Those of registered files stay until they are published, and the others are deleted. */
+    /**
+     * The only place that releases the bytes. Those of registered files stay until they are published, and the others
+     * are deleted.
+     */
     private void become(State next) {
         boolean releases = state.needsBytes() && !next.needsBytes();
         state = next;
@@ -183,7 +199,10 @@ final class LocalCommit {
 
     // 2. The caller commits.
 
-    /** Blocks like {@link Combiner#commit}. {@code condition} is that of {@link io.filereplication.FileReplication#commitIf}. */
+    /**
+     * Blocks like {@link Combiner#commit}. {@code condition} is that of
+     * {@link io.filereplication.FileReplication#commitIf}.
+     */
     void begin(Change change, @Nullable BooleanSupplier condition) {
         this.change = change;
         this.condition = condition;
@@ -214,8 +233,8 @@ final class LocalCommit {
     }
 
     /**
-     * A node keeps the files of which it is the origin. But a put of the {@code present} content leaves the entry its origin. Deciding by
-     * the filter alone would fail puts that are safe.
+     * A node keeps the files of which it is the origin. But a put of the {@code present} content leaves the entry its
+     * origin. Deciding by the filter alone would fail puts that are safe.
      */
     private boolean willKeep(Change.Put put, @Nullable FileEntry present) {
         return present == null
@@ -256,7 +275,10 @@ final class LocalCommit {
         return condition != null;
     }
 
-    /** Checks the condition after {@code poll}, and returns the end of the check. Never blocks, and may run beside {@link #syncBytes}. */
+    /**
+     * Checks the condition after {@code poll}, and returns the end of the check. Never blocks, and may run beside
+     * {@link #syncBytes}.
+     */
     CompletableFuture<?> check(CompletableFuture<Void> poll) {
         BooleanSupplier once = condition;
         condition = null;
@@ -303,7 +325,8 @@ final class LocalCommit {
     // 4. The change enters the log.
 
     /**
-     * Proposes the change now if it waits for nothing, and otherwise later on a worker. Blocks while the writer has no capacity.
+     * Proposes the change now if it waits for nothing, and otherwise later on a worker. Blocks while the writer has no
+     * capacity.
      *
      * @param isDeferred true if the caller will {@linkplain Writer#flush flush} the writer
      * @param onResponse runs if the log decides the change in time
@@ -327,8 +350,8 @@ final class LocalCommit {
     }
 
     /**
-     * The safety rule. Returns the round in which the change may take effect, or throws the reason why it must not. Runs before each proposal,
-     * on a thread that may block.
+     * The safety rule. Returns the round in which the change may take effect, or throws the reason why it must not.
+     * Runs before each proposal, on a thread that may block.
      */
     private long requireSafe() throws StorageException {
         checked.join(); // the condition was true
@@ -369,7 +392,10 @@ final class LocalCommit {
 
     // 5. The log has decided.
 
-    /** An expired change is not repeated if it {@code isAbandoned}, because {@link OutcomeUnknownException#later} reports that it had no effect. */
+    /**
+     * An expired change is not repeated if it {@code isAbandoned}, because {@link OutcomeUnknownException#later}
+     * reports that it had no effect.
+     */
     private void onDecided(ChangeResult decision, boolean isAbandoned) {
         if (decision.outcome() == Outcome.DONE) {
             isRedundant = decision.isRedundant();
@@ -386,8 +412,9 @@ final class LocalCommit {
     }
 
     /**
-     * Finds holders again if another put was first to register the same content. This node may then not keep a file for which it has counted
-     * itself. And the log accepts such content in any round, so the promises may have ended before it was registered.
+     * Finds holders again if another put was first to register the same content. This node may then not keep a file for
+     * which it has counted itself. And the log accepts such content in any round, so the promises may have ended before
+     * it was registered.
      */
     private void onRegistered(ChangeResult decision) {
         // Deletes and empty files also succeed on full disks.
@@ -478,8 +505,9 @@ final class LocalCommit {
     }
 
     /**
-     * Returns the entry that {@code put} left at {@code at}. That is {@code present}, unless a snapshot shows a later write. Returns null if the
-     * snapshot does not tell whether the path had the content before, in which case the entry would have kept its version.
+     * Returns the entry that {@code put} left at {@code at}. That is {@code present}, unless a snapshot shows a later
+     * write. Returns null if the snapshot does not tell whether the path had the content before, in which case the
+     * entry would have kept its version.
      */
     private @Nullable FileEntry entryOf(Change.Put put, Lsn at, @Nullable FileEntry present) {
         if (present != null && present.lsn().compareTo(at) <= 0) {

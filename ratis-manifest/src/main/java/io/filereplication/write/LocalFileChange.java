@@ -30,7 +30,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The {@link FileChange} of a real node. Copies the bytes of each put to this node's disk, and hands them to its {@link LocalCommit}. Not thread-safe. */
+/**
+ * The {@link FileChange} of a real node. Copies the bytes of each put to this node's disk, and hands them to its
+ * {@link LocalCommit}. Not thread-safe.
+ */
 final class LocalFileChange extends ChangeDraft {
     private static final Logger LOG = LoggerFactory.getLogger(LocalFileChange.class);
     private static final int COPY_BYTES = 256 << 10;
@@ -140,7 +143,10 @@ final class LocalFileChange extends ChangeDraft {
         return file;
     }
 
-    /** Syncs the bytes of the open files if there are many. They are synced in parallel, so that they share the disk's journal commits. */
+    /**
+     * Syncs the bytes of the open files if there are many. They are synced in parallel, so that they share the disk's
+     * journal commits.
+     */
     private void beforeNextFile() throws StorageException {
         if (open.size() < MAX_OPEN_FILES) {
             return;
@@ -155,8 +161,8 @@ final class LocalFileChange extends ChangeDraft {
     }
 
     /**
-     * Returns the size of the copy buffer. Small files get a small buffer, because allocating a large one slows down
-     * a small put. The size is only a hint: the source may have grown.
+     * Returns the size of the copy buffer. Small files get a small buffer, because allocating a large one slows down a
+     * small put. The size is only a hint: the source may have grown.
      */
     static int copyBytes(long sizeHint) {
         return sizeHint > 0 ? (int) Math.min(Math.max(sizeHint, MIN_COPY_BYTES), COPY_BYTES) : COPY_BYTES;
@@ -291,7 +297,10 @@ final class LocalFileChange extends ChangeDraft {
         return this;
     }
 
-    /** Sends the list of the parts to all members, so that those with the parts can build the file. Completes when a majority holds it. */
+    /**
+     * Sends the list of the parts to all members, so that those with the parts can build the file. Completes when a
+     * majority holds it.
+     */
     private CompletableFuture<?> offerRecipe(FilePath target, List<FileEntry> parts) throws StorageException {
         ByteBuffer bytes = Recipe.of(parts);
         if (bytes == null) {
@@ -321,7 +330,10 @@ final class LocalFileChange extends ChangeDraft {
         return node.handOver(submit(null));
     }
 
-    /** Commits the change, and returns its {@link #result}. {@code condition} is that of {@link io.filereplication.FileReplication#commitIf}. */
+    /**
+     * Commits the change, and returns its {@link #result}. {@code condition} is that of
+     * {@link io.filereplication.FileReplication#commitIf}.
+     */
     CompletableFuture<List<FileEntry>> submit(@Nullable BooleanSupplier condition) {
         Change change = toChange(node.manifest(), node.clock().instant());
         track();

@@ -57,7 +57,10 @@ public record LocalNode(
         return callbacks.handOver(ours, part);
     }
 
-    /** Throws {@link IllegalStateException} on the thread that applies the log. A call that waits for a log entry would wait for itself there. */
+    /**
+     * Throws {@link IllegalStateException} on the thread that applies the log. A call that waits for a log entry would
+     * wait for itself there.
+     */
     public void checkMayBlock() {
         if (manifest.isAnnouncing()) {
             throw new IllegalStateException(

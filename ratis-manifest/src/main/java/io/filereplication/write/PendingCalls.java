@@ -44,7 +44,9 @@ final class PendingCalls {
         all.forEach(abort -> abort.accept(why));
     }
 
-    /** Waits for a call, and throws its failure as the blocking form of the call does. An interrupt cancels the call. */
+    /**
+     * Waits for a call, and throws its failure as the blocking form of the call does. An interrupt cancels the call.
+     */
     static <T> T await(Scheduler scheduler, CompletableFuture<T> future)
             throws IOException, StorageException, InterruptedException {
         try {

@@ -15,8 +15,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * The rules by which every change and every command respects the data of the S3 endpoint.
  *
- * <p>The package {@code s3} defines the formats, in {@code Metadata} and {@code ObjectName}. The rules are here because they also hold on
- * nodes without an endpoint.
+ * <p>The package {@code s3} defines the formats, in {@code Metadata} and {@code ObjectName}. The rules are here because
+ * they also hold on nodes without an endpoint.
  */
 public final class S3Files {
     private static final String MARKERS = Names.S3_MARKERS;
@@ -26,7 +26,10 @@ public final class S3Files {
 
     private S3Files() {}
 
-    /** Returns the path of the marker of a folder such as {@code sales/2026/}. The paths of its subfolders' markers begin with it. */
+    /**
+     * Returns the path of the marker of a folder such as {@code sales/2026/}. The paths of its subfolders' markers
+     * begin with it.
+     */
     public static String marker(String folder) {
         return MARKERS + folder.replace("/", "/_");
     }
@@ -41,7 +44,10 @@ public final class S3Files {
         return marker.value().substring(MARKERS.length()).replace("/_", "/");
     }
 
-    /** Returns true if a put of the same bytes with {@code given} would change no attribute of {@code present}, except its time. */
+    /**
+     * Returns true if a put of the same bytes with {@code given} would change no attribute of {@code present}, except
+     * its time.
+     */
     public static boolean hasAttributes(FileEntry present, Attributes given) {
         Attributes registered = present.attributes();
         if (registered.equals(given)) {
@@ -85,14 +91,17 @@ public final class S3Files {
         return all;
     }
 
-    /** Returns true if S3 clients use the group. Files of other groups never get a time, so their programs see no new attribute. */
+    /**
+     * Returns true if S3 clients use the group. Files of other groups never get a time, so their programs see no new
+     * attribute.
+     */
     static boolean isServed(Manifest manifest) {
         return manifest.get(SERVED) != null || !manifest.page(MARKERS, null, 1).isEmpty();
     }
 
     /**
-     * Returns attributes with which the object's Last-Modified does not go back, because a cache would then keep the old content. The time
-     * is an attribute, because a second time in each entry would need a new log format.
+     * Returns attributes with which the object's Last-Modified does not go back, because a cache would then keep the
+     * old content. The time is an attribute, because a second time in each entry would need a new log format.
      *
      * @param present the entry with other content that {@code put} replaces
      * @param arrival the time of a move or a restore. Such a file is older than files that its path may have had before

@@ -8,12 +8,12 @@ import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 
 /**
- * The attributes of a put's source file before the first byte was read. If another program modifies the source during the read, the copy
- * may be inconsistent and must not be registered.
+ * The attributes of a put's source file before the first byte was read. If another program modifies the source during
+ * the read, the copy may be inconsistent and must not be registered.
  *
  * @param path may be a symbolic link
- * @param identity device, inode, size and modification time, such as {@code (dev=801,ino=1835023) 5000000 2026-11-22T08:15:30.123456789Z};
- *     empty for a pipe or a device, which cannot be compared
+ * @param identity device, inode, size and modification time, such as {@code (dev=801,ino=1835023) 5000000
+ *     2026-11-22T08:15:30.123456789Z}; empty for a pipe or a device, which cannot be compared
  * @param sizeBytes 0 also for files that the kernel generates when they are read, such as those in /proc
  */
 public record SourceFile(Path path, String identity, long sizeBytes) {
@@ -27,10 +27,11 @@ public record SourceFile(Path path, String identity, long sizeBytes) {
     }
 
     /**
-     * Call this after the last byte was read. A deleted file is not an error: an open file keeps its bytes, and there is nothing left that
-     * could be put again.
+     * Call this after the last byte was read. A deleted file is not an error: an open file keeps its bytes, and there
+     * is nothing left that could be put again.
      *
-     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the {@link #identity} or the length differs
+     * @throws StorageException with {@link StorageException.Kind#CHANGED} if the {@link #identity} or the length
+     *     differs
      */
     public void requireUnchanged(long bytesRead) throws IOException, StorageException {
         if (identity.isEmpty()) {

@@ -22,18 +22,23 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but each file succeeds or
- * fails independently. Thread-safe.
+ * Registers many files that are already in place, in batches. The files of a batch share fsyncs and log entries, but
+ * each file succeeds or fails independently. Thread-safe.
  *
- * <p>Each file is a change of its own. In one large change, a bad file would fail the others, all nodes would wait for the last file, and
- * programs would get all files in one event.
+ * <p>Each file is a change of its own. In one large change, a bad file would fail the others, all nodes would wait for
+ * the last file, and programs would get all files in one event.
  */
 final class TreeRegistration implements PutStore.Found {
     /** Maximum number of files in a batch. */
     static final int BATCH_FILES = 1_000;
-    /** A batch ends with the file that reaches this size. After an interruption, an unfinished batch is hashed again. */
+    /**
+     * A batch ends with the file that reaches this size. After an interruption, an unfinished batch is hashed again.
+     */
     static final long BATCH_BYTES = 64L << 20;
-    /** Number of batches in progress. While some are registered, others are hashed. One worker stays free for other changes. */
+    /**
+     * Number of batches in progress. While some are registered, others are hashed. One worker stays free for other
+     * changes.
+     */
     private static final int AT_ONCE = LocalNode.WORKERS - 1;
 
     private static final int REPORTED_FAILURES = 100;
@@ -196,7 +201,8 @@ final class TreeRegistration implements PutStore.Found {
     }
 
     /**
-     * Counts the results of a batch. If this node allows no more puts at the moment, the other files wait for the next batch.
+     * Counts the results of a batch. If this node allows no more puts at the moment, the other files wait for the next
+     * batch.
      *
      * @return false if no file could begin, because other batches have used up the limit of puts
      */

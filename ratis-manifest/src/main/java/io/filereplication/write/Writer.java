@@ -49,12 +49,14 @@ import org.slf4j.LoggerFactory;
 /**
  * Proposes this node's changes to the group's log with exactly-once semantics, and reports the results to the callers.
  *
- * <p>One log entry is in flight at a time, because a leader change could reorder several. Changes that are submitted meanwhile share the
- * next entry, and so do the changes that the {@link Combiner} defers. The writer sends the same bytes again until this node's own
- * manifest shows the result. A caller that has a response therefore reads its own write on this node.
+ * <p>One log entry is in flight at a time, because a leader change could reorder several. Changes that are submitted
+ * meanwhile share the next entry, and so do the changes that the {@link Combiner} defers. The writer sends the same
+ * bytes again until this node's own manifest shows the result. A caller that has a response therefore reads its own
+ * write on this node.
  *
- * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers. {@link #submit}
- * blocks only while the queue is full. {@link WriterSession} implements the protocol, and this class the queue.
+ * <p><b>Threads:</b> thread-safe. One worker of the scheduler sends at a time, and futures complete on other workers.
+ * {@link #submit} blocks only while the queue is full. {@link WriterSession} implements the protocol, and this class
+ * the queue.
  */
 @SuppressWarnings("ReferenceEquality") // Compares log entries by identity.
 public final class Writer implements AutoCloseable {
@@ -66,7 +68,10 @@ public final class Writer implements AutoCloseable {
     private static final int SHARED_OPERATIONS = 2_000;
 
     private static final int SHARED_BYTES = 1 << 20;
-    /** Pause before an entry is sent again: after a failure, or after the log accepted an entry that is not applied here yet. */
+    /**
+     * Pause before an entry is sent again: after a failure, or after the log accepted an entry that is not applied here
+     * yet.
+     */
     private static final Duration AFTER_FAILURE = Duration.ofMillis(50);
 
     private static final Duration AFTER_SUCCESS = Duration.ofSeconds(1);
@@ -126,8 +131,8 @@ public final class Writer implements AutoCloseable {
     @FunctionalInterface
     public interface Log {
         /**
-         * Sends {@code entry} to the leader, and blocks until the entry is applied there. After an exception, the entry may still
-         * be applied, now or later.
+         * Sends {@code entry} to the leader, and blocks until the entry is applied there. After an exception, the entry
+         * may still be applied, now or later.
          *
          * @return the manifest's reply
          */
@@ -139,7 +144,10 @@ public final class Writer implements AutoCloseable {
         }
     }
 
-    /** Creates a writer for the node {@code self}. {@code manifest} is this node's copy. Writes nothing before {@link #start}. */
+    /**
+     * Creates a writer for the node {@code self}. {@code manifest} is this node's copy. Writes nothing before
+     * {@link #start}.
+     */
     public Writer(
             NodeId self,
             UUID process,
@@ -171,21 +179,24 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Completes when the session is open and the entry that opened it is applied here. The manifest then shows everything that was
-     * committed before this process began. Log entries of earlier processes of this node can no longer take effect.
+     * Completes when the session is open and the entry that opened it is applied here. The manifest then shows
+     * everything that was committed before this process began. Log entries of earlier processes of this node can no
+     * longer take effect.
      */
     public CompletableFuture<Void> opened() {
         return opened;
     }
 
-    /** Completes when a newer process of this node has opened a session. This process must then stop and touch no file. */
+    /**
+     * Completes when a newer process of this node has opened a session. This process must then stop and touch no file.
+     */
     public CompletableFuture<Void> replaced() {
         return replaced;
     }
 
     /**
-     * The newest log format that the previous process of this node understood, or 0 if there was none. Call this only after
-     * {@link #opened()} has completed.
+     * The newest log format that the previous process of this node understood, or 0 if there was none. Call this only
+     * after {@link #opened()} has completed.
      */
     public synchronized int replacedFormat() {
         return session.replacedFormat();
@@ -203,7 +214,8 @@ public final class Writer implements AutoCloseable {
     /**
      * Like {@link #submit(Change)}.
      *
-     * @param isDeferred true if the change takes its place in the queue, but is sent only with a later call that is not deferred, or after {@link #flush}
+     * @param isDeferred true if the change takes its place in the queue, but is sent only with a later call that is not
+     *     deferred, or after {@link #flush}
      * @param isAbandoned the change is rejected if this is true when its log entry is made. Called with the lock held
      */
     Pending submit(Change change, boolean isDeferred, BooleanSupplier isAbandoned) {
@@ -236,14 +248,18 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Completes when this node has applied everything that was committed before this call: the writer sends an entry after the call, and
-     * waits until it is applied here. Never blocks. Readers use {@code ReadBarrier}, which usually needs no entry.
+     * Completes when this node has applied everything that was committed before this call: the writer sends an entry
+     * after the call, and waits until it is applied here. Never blocks. Readers use {@code ReadBarrier}, which usually
+     * needs no entry.
      */
     public CompletableFuture<Void> awaitCurrent() {
         return add(new Pending(0, 0), false).response().thenApply(done -> null);
     }
 
-    /** Ends {@code round}, if it is still the current round. Waits while {@link Manifest#isRoundAwaited}, and lets later calls pass. */
+    /**
+     * Ends {@code round}, if it is still the current round. Waits while {@link Manifest#isRoundAwaited}, and lets later
+     * calls pass.
+     */
     public Pending endRound(long round) {
         return add(new Pending(round, 0), false);
     }
@@ -336,15 +352,16 @@ public final class Writer implements AutoCloseable {
         }
 
         /**
-         * The result for the caller, within the timeout. Fails with {@link ChangeRefusedException} if the change has no effect, and with
-         * {@link OutcomeUnknownException} if the outcome is not known yet.
+         * The result for the caller, within the timeout. Fails with {@link ChangeRefusedException} if the change has no
+         * effect, and with {@link OutcomeUnknownException} if the outcome is not known yet.
          */
         public CompletableFuture<ChangeResult> response() {
             return response;
         }
 
         /**
-         * The final outcome, without a timeout. Fails only with {@link ChangeRefusedException}. Never completes if this process ends first.
+         * The final outcome, without a timeout. Fails only with {@link ChangeRefusedException}. Never completes if this
+         * process ends first.
          */
         public CompletableFuture<ChangeResult> decided() {
             return decided;
@@ -470,7 +487,10 @@ public final class Writer implements AutoCloseable {
                 : rejected(Reason.CLOSED, "Node " + self + " is closed, or has removed this group");
     }
 
-    /** Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock held. */
+    /**
+     * Wakes the callers that wait for capacity, and starts a worker if there is something to send. Called with the lock
+     * held.
+     */
     private void wake() {
         notifyAll();
         ByteString entry = session.toSend();
@@ -650,9 +670,9 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Handles the eviction of this session in favour of other nodes' sessions. This manifest has shown every result of the session, unless
-     * it was just replaced by a snapshot. Without a snapshot, the entry in flight therefore had no effect, and its changes are requeued for
-     * the next session.
+     * Handles the eviction of this session in favour of other nodes' sessions. This manifest has shown every result of
+     * the session, unless it was just replaced by a snapshot. Without a snapshot, the entry in flight therefore had no
+     * effect, and its changes are requeued for the next session.
      */
     private void lost() {
         if (manifest.statistics().firstAppliedIndexAfterLoad() >= 0) {
@@ -698,8 +718,8 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Completes futures. Runs without the lock, and never on the apply thread. Callbacks may block, so another worker completes
-     * the other futures at the same time.
+     * Completes futures. Runs without the lock, and never on the apply thread. Callbacks may block, so another worker
+     * completes the other futures at the same time.
      */
     private void deliver() {
         boolean isAlone = true;
@@ -815,7 +835,10 @@ public final class Writer implements AutoCloseable {
         return operations;
     }
 
-    /** How long calls have waited for one log entry; zero if there are none. A call in flight counts even after its timeout. */
+    /**
+     * How long calls have waited for one log entry; zero if there are none. A call in flight counts even after its
+     * timeout.
+     */
     public synchronized Duration stalledFor() {
         long now = scheduler.nanoTime();
         if (!inFlight.isEmpty()) {
@@ -836,7 +859,8 @@ public final class Writer implements AutoCloseable {
     }
 
     /**
-     * Rejects the queued calls, and fails the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does not wait for the log.
+     * Rejects the queued calls, and fails the calls in flight with {@link OutcomeUnknownException}. Idempotent. Does
+     * not wait for the log.
      */
     @Override
     public void close() {

@@ -10,13 +10,13 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The client side of the exactly-once session protocol: decides which entry to send, and reads its result from the manifest. No threads, no
- * I/O, no clock. Not thread-safe.
+ * The client side of the exactly-once session protocol: decides which entry to send, and reads its result from the
+ * manifest. No threads, no I/O, no clock. Not thread-safe.
  *
- * <p>The process first opens a session that names the session it replaces. Then it sends one entry at a time, and repeats the same bytes
- * until the manifest shows the entry's sequence number. If another process owns the session, this process was replaced and writes nothing
- * more. Replacing the session disables the old process's entries at once. Waiting for them to expire would need a clock, and a bound that
- * Ratis does not give.
+ * <p>The process first opens a session that names the session it replaces. Then it sends one entry at a time, and
+ * repeats the same bytes until the manifest shows the entry's sequence number. If another process owns the session,
+ * this process was replaced and writes nothing more. Replacing the session disables the old process's entries at once.
+ * Waiting for them to expire would need a clock, and a bound that Ratis does not give.
  *
  * <pre>
  *   Open(n1, process 7f, replaces epoch 0)      log index 11: the session has epoch 12
@@ -35,8 +35,8 @@ final class WriterSession {
         /** The entry in flight was applied. {@link #outcomes()} has the result. */
         DECIDED,
         /**
-         * The manifest evicted the session in favour of other nodes' sessions. The session alone cannot tell if the entry in flight was
-         * applied before. A new session opens, or is open already.
+         * The manifest evicted the session in favour of other nodes' sessions. The session alone cannot tell if the
+         * entry in flight was applied before. A new session opens, or is open already.
          */
         LOST,
         /** A newer process of this node owns the session. */
@@ -103,8 +103,8 @@ final class WriterSession {
     }
 
     /**
-     * Call this when the log will never accept the entry in flight. An earlier copy of the entry may still reach the log. So an
-     * empty entry with the same sequence number is sent, and the log applies only the first of the two.
+     * Call this when the log will never accept the entry in flight. An earlier copy of the entry may still reach the
+     * log. So an empty entry with the same sequence number is sent, and the log applies only the first of the two.
      */
     void reject() {
         if (isOpen() && isBusy()) {

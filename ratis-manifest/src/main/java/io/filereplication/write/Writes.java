@@ -22,7 +22,10 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
-/** The calls of {@link FileReplication} that change files, on a real node. Each makes a {@link LocalFileChange}. Thread-safe. */
+/**
+ * The calls of {@link FileReplication} that change files, on a real node. Each makes a {@link LocalFileChange}.
+ * Thread-safe.
+ */
 public abstract class Writes implements FileReplication, AutoCloseable {
     /** After this many conflicts, a delete expects no version, so that the writers of its path cannot starve it. */
     public static final int MAX_DELETE_CONFLICTS = 3;
@@ -34,7 +37,10 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     /** The calls and steps that do not count as {@link #underWay}. */
     private final PendingCalls waits;
 
-    /** {@code barrier} implements {@link FileReplication#awaitCurrent}. {@code batches} runs the {@link Combiner}; the caller closes it. */
+    /**
+     * {@code barrier} implements {@link FileReplication#awaitCurrent}. {@code batches} runs the {@link Combiner}; the
+     * caller closes it.
+     */
     protected Writes(LocalNode node, Supplier<CompletableFuture<Void>> barrier, Scheduler batches) {
         this.node = node;
         this.barrier = barrier;
@@ -63,8 +69,9 @@ public abstract class Writes implements FileReplication, AutoCloseable {
     }
 
     /**
-     * Adds a put to one of this node's changes, and takes its bytes from the registered file {@code source}. In contrast to a copy, every
-     * holder hashes what it promises. Returns false if this node's copy is damaged, so that the caller must supply the bytes.
+     * Adds a put to one of this node's changes, and takes its bytes from the registered file {@code source}. In
+     * contrast to a copy, every holder hashes what it promises. Returns false if this node's copy is damaged, so that
+     * the caller must supply the bytes.
      */
     public static boolean putFrom(FileChange change, FileEntry source, FilePath target, Attributes attributes)
             throws IOException, StorageException, InterruptedException {

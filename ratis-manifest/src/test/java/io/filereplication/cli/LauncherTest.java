@@ -11,7 +11,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Runs {@code bin/fr} with tools that behave like those of BSD, and with a Java that prints its locale and its arguments. */
+/**
+ * Runs {@code bin/fr} with tools that behave like those of BSD, and with a Java that prints its locale and its
+ * arguments.
+ */
 class LauncherTest {
     @TempDir
     Path directory;

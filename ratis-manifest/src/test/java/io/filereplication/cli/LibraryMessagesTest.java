@@ -17,7 +17,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import picocli.CommandLine;
 
-/** A program that embeds the library has no {@code fr}, so the library's messages name none of its commands and options. */
+/**
+ * A program that embeds the library has no {@code fr}, so the library's messages name none of its commands and options.
+ */
 class LibraryMessagesTest {
     private static final Path MANIFEST = Path.of("src", "main", "java", "io", "filereplication");
     private static final Path CORE = Path.of("..", "replication-core").resolve(MANIFEST);

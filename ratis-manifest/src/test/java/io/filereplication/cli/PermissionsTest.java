@@ -20,7 +20,10 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A node with the umask 077 and without privileges. If root runs the test, the node's process gives up all capabilities. */
+/**
+ * A node with the umask 077 and without privileges. If root runs the test, the node's process gives up all
+ * capabilities.
+ */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs setgid directories, and names that are not UTF-8")
 class PermissionsTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);

@@ -34,7 +34,10 @@ import picocli.CommandLine;
 import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Model.PositionalParamSpec;
 
-/** Scripts that were written for the released build still work: commands, options, exit codes, JSON fields and HTTP paths. */
+/**
+ * Scripts that were written for the released build still work: commands, options, exit codes, JSON fields and HTTP
+ * paths.
+ */
 class ReleasedCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -82,7 +85,10 @@ class ReleasedCommandsTest {
         });
     }
 
-    /** Runs each command of a group of two, then again while the other member is down and a file is lost, then recovers the group. */
+    /**
+     * Runs each command of a group of two, then again while the other member is down and a file is lost, then recovers
+     * the group.
+     */
     @Test
     void everyReleasedFieldAndHttpPathIsStillThere() throws Exception {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))

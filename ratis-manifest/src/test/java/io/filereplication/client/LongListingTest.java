@@ -14,7 +14,9 @@ import java.util.stream.IntStream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
-/** Only the caller's limit ends a listing of a node. The files exist only in the manifest, which keeps this test cheap. */
+/**
+ * Only the caller's limit ends a listing of a node. The files exist only in the manifest, which keeps this test cheap.
+ */
 final class LongListingTest {
     @Test
     void aListingMayBeLongerThanAPageOfTheManifest() throws Exception {

@@ -55,8 +55,8 @@ import java.util.function.Supplier;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
- * A {@link FileReplication} of one node without peers. Puller, store, manifest and writer are real. The log, the disk and the clock
- * are simulated, and everything runs on the test's thread.
+ * A {@link FileReplication} of one node without peers. Puller, store, manifest and writer are real. The log, the disk
+ * and the clock are simulated, and everything runs on the test's thread.
  */
 public final class OneNodesFiles {
     public static final NodeId SELF = NodeId.of("n1");
@@ -225,7 +225,10 @@ public final class OneNodesFiles {
         return storage.published().get(path);
     }
 
-    /** Names of kept and partial files, without deleted and replaced ones, and without the second names of published ones. */
+    /**
+     * Names of kept and partial files, without deleted and replaced ones, and without the second names of published
+     * ones.
+     */
     public List<String> kept() throws StorageException {
         List<String> deleted =
                 local.deleted("").map(file -> file.entry().sha256().hex()).toList();

@@ -14,7 +14,10 @@ import java.util.List;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
-/** The list in .mvn/api.txt and the annotation {@link Internal} draw the same boundary, and the API does not lead beyond it. */
+/**
+ * The list in .mvn/api.txt and the annotation {@link Internal} draw the same boundary, and the API does not lead beyond
+ * it.
+ */
 class ApiBoundaryTest {
     private static final Pattern OWN_TYPE = Pattern.compile("io\\.filereplication(\\.[a-z0-9]+)*\\.[A-Z][\\w$]*");
 

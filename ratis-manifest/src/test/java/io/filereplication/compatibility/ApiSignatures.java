@@ -28,8 +28,8 @@ import net.bytebuddy.jar.asm.Opcodes;
 import net.bytebuddy.jar.asm.Type;
 
 /**
- * The frozen signatures, as class files without code. They only grow, and only by the API. Earlier releases also froze internal types and
- * members: those stay as they were, and freeze nothing further.
+ * The frozen signatures, as class files without code. They only grow, and only by the API. Earlier releases also froze
+ * internal types and members: those stay as they were, and freeze nothing further.
  */
 final class ApiSignatures {
     /** The same bytes at each time. */

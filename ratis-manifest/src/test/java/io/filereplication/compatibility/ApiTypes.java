@@ -13,7 +13,10 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
 
-/** The public types of both libraries and of the command line, divided by the list of the API and by the marks in the code. */
+/**
+ * The public types of both libraries and of the command line, divided by the list of the API and by the marks in the
+ * code.
+ */
 final class ApiTypes {
     private static final List<Path> CLASSES =
             List.of(Path.of("..", "replication-core", "target", "classes"), Path.of("target", "classes"));

@@ -11,8 +11,8 @@ import java.util.List;
 import java.util.TreeSet;
 
 /**
- * A list of what programs, scripts and dashboards use, as the released build had it. The lists and the signatures of the API are
- * in {@code src/test/resources/released}. {@code -Dreleased.update} writes them for a new release.
+ * A list of what programs, scripts and dashboards use, as the released build had it. The lists and the signatures of
+ * the API are in {@code src/test/resources/released}. {@code -Dreleased.update} writes them for a new release.
  */
 public final class ReleasedList {
     static final Path DIRECTORY = Path.of("src", "test", "resources", "released");

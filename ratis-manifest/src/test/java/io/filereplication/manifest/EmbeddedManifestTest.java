@@ -18,7 +18,10 @@ import org.junit.jupiter.api.Test;
 /** An application's own state machine holds the manifest. */
 class EmbeddedManifestTest {
 
-    /** An application's list of partitions. It grows by the application's own entries, and by changes that also put files. */
+    /**
+     * An application's list of partitions. It grows by the application's own entries, and by changes that also put
+     * files.
+     */
     private static final class Partitions {
         private final List<String> partitions = new ArrayList<>();
         private final Manifest files = new Manifest(ManifestFixture.GROUP);

@@ -12,8 +12,9 @@ import java.util.Set;
 import java.util.stream.Stream;
 
 /**
- * Simulates a power loss in a real directory. {@link #losePower} removes names that were not fsynced and empties files that
- * were not fsynced. Files and directories are identified by inode: after a rename only the new name must be fsynced.
+ * Simulates a power loss in a real directory. {@link #losePower} removes names that were not fsynced and empties files
+ * that were not fsynced. Files and directories are identified by inode: after a rename only the new name must be
+ * fsynced.
  */
 final class ForgetfulDisk implements SnapshotFiles.DiskSync {
     private final Set<Object> files = new HashSet<>();

@@ -25,8 +25,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.Test;
 
 /**
- * Log entries and a snapshot of format version 1, as 0.1.0 wrote them. Every later build must read them, because
- * users have such logs and snapshots. Never change these files. Only add new ones.
+ * Log entries and a snapshot of format version 1, as 0.1.0 wrote them. Every later build must read them, because users
+ * have such logs and snapshots. Never change these files. Only add new ones.
  */
 class GoldenFilesTest {
     private static final UUID PROCESS = new UUID(0x0123456789abcdefL, -2);

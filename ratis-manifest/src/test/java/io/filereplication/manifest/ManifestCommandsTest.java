@@ -17,7 +17,9 @@ import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** The effect of a change on the manifest, its outcome, and the calls to listeners. The first change is at log index 1. */
+/**
+ * The effect of a change on the manifest, its outcome, and the calls to listeners. The first change is at log index 1.
+ */
 class ManifestCommandsTest {
     private final ManifestFixture log = new ManifestFixture();
     private final ManifestFixture.Heard heard = new ManifestFixture.Heard();

@@ -59,7 +59,10 @@ class ManifestFormatTest {
         return parsed(LogEntries.changes(NODE, 1, 1, List.of(LogEntries.encode(change.in(1))), 0, 0));
     }
 
-    /** One copy for each message in {@code message}, itself included. In each copy, this one message has an unknown field. */
+    /**
+     * One copy for each message in {@code message}, itself included. In each copy, this one message has an unknown
+     * field.
+     */
     private static List<Message> withANewField(Message message) {
         List<Message> copies = new ArrayList<>();
         copies.add(message.toBuilder().setUnknownFields(NEW_FIELD).build());

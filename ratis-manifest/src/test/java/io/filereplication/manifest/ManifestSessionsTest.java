@@ -24,7 +24,10 @@ class ManifestSessionsTest {
         return log.next(List.of(put(path, text).in(round)), 0);
     }
 
-    /** Guards against: a late repetition of a registration revives a deleted file. Also checks a node that has loaded a snapshot. */
+    /**
+     * Guards against: a late repetition of a registration revives a deleted file. Also checks a node that has loaded a
+     * snapshot.
+     */
     @Test
     void aLateRepetitionDoesNotReviveADeletedFile() throws Exception {
         ByteString first = putInRound("a", "one", 1);

@@ -26,7 +26,10 @@ import org.apache.ratis.proto.RaftProtos;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.junit.jupiter.api.Test;
 
-/** A damaged snapshot is refused, changes during the writing are not in it, and loading replaces the manifest in one step. */
+/**
+ * A damaged snapshot is refused, changes during the writing are not in it, and loading replaces the manifest in one
+ * step.
+ */
 class ManifestSnapshotTest {
     private final ManifestFixture log = new ManifestFixture();
 

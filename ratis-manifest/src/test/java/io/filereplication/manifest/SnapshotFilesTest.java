@@ -270,7 +270,9 @@ class SnapshotFilesTest {
         }
     }
 
-    /** On a slow disk the request fails after a moment, so that log entries do not wait. The snapshot is still written. */
+    /**
+     * On a slow disk the request fails after a moment, so that log entries do not wait. The snapshot is still written.
+     */
     @Test
     void anOperatorsRequestDoesNotHoldUpApply() throws Exception {
         CountDownLatch goOn = new CountDownLatch(1);

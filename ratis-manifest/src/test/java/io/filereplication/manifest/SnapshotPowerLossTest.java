@@ -64,7 +64,10 @@ class SnapshotPowerLossTest {
         assertThat(filesAfterPowerLoss()).isEqualTo(7);
     }
 
-    /** The process is killed after the install and before its fsync. The next process uses the snapshot, then power is lost. */
+    /**
+     * The process is killed after the install and before its fsync. The next process uses the snapshot, then power is
+     * lost.
+     */
     @Test
     void aSnapshotThatAKilledProcessInstalledIsThereAfterAPowerLoss() throws Exception {
         putInPlace(receive(7));

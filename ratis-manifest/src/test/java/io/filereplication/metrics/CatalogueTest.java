@@ -79,8 +79,8 @@ class CatalogueTest {
     }
 
     /**
-     * Some metric shows each number. Exceptions are {@code firstApplied}, which only tests use, and authentication failures in
-     * answers, which a server never receives.
+     * Some metric shows each number. Exceptions are {@code firstApplied}, which only tests use, and authentication
+     * failures in answers, which a server never receives.
      */
     @Test
     void noNumberOfAReadingIsLeftOut() {

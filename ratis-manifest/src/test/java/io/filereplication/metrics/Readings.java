@@ -28,7 +28,10 @@ final class Readings {
         this.peer = peer;
     }
 
-    /** Fills a reading with the numbers {@code first}, {@code first + 1} and so on. Numbers for each peer get the peer "n2". */
+    /**
+     * Fills a reading with the numbers {@code first}, {@code first + 1} and so on. Numbers for each peer get the peer
+     * "n2".
+     */
     static Reading from(long first) {
         return from(first, "n2");
     }
@@ -37,7 +40,10 @@ final class Readings {
         return new Readings(first, peer).fill(Reading.class);
     }
 
-    /** All numbers in {@code reading}, except histograms. A key is the path to the number, such as ".manifest.firstApplied". */
+    /**
+     * All numbers in {@code reading}, except histograms. A key is the path to the number, such as
+     * ".manifest.firstApplied".
+     */
     static Map<String, Long> numbers(Reading reading) {
         Map<String, Long> numbers = new TreeMap<>();
         collect("", reading, numbers);

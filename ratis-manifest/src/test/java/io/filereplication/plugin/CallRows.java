@@ -92,7 +92,9 @@ final class CallRows {
         }
     }
 
-    /** The member under test, with a registered and a deleted file. The fake has no {@code group} and no {@code root}. */
+    /**
+     * The member under test, with a registered and a deleted file. The fake has no {@code group} and no {@code root}.
+     */
     record Subject(
             FileReplication files,
             ReplicatedGroup group,

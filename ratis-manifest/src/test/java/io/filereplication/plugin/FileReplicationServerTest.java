@@ -206,7 +206,10 @@ class FileReplicationServerTest {
         assertThat(requested).containsExactly(id, id, id);
     }
 
-    /** The first server gets the group long before the second. Then the group moves to the third, which has had no group at all. */
+    /**
+     * The first server gets the group long before the second. Then the group moves to the third, which has had no group
+     * at all.
+     */
     @Test
     @Tag("slow")
     void theFilesOfAGroupThatIsAddedToSeveralServersFollowIt() throws Exception {
@@ -374,7 +377,10 @@ class FileReplicationServerTest {
                 .isTrue();
     }
 
-    /** A hand-over gives up after a few seconds, which a busy machine may exceed. So up to three leaders are closed, one after another. */
+    /**
+     * A hand-over gives up after a few seconds, which a busy machine may exceed. So up to three leaders are closed, one
+     * after another.
+     */
     @Test
     void aLeaderHandsOverWhenItIsClosed() throws Exception {
         List<EmbeddedMember> members =

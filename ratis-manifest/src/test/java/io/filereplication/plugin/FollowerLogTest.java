@@ -43,7 +43,10 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A node's settings protect its Raft log from errors of Ratis 3.3.0. The test plays the leaders, and the node follows them. */
+/**
+ * A node's settings protect its Raft log from errors of Ratis 3.3.0. The test plays the leaders, and the node follows
+ * them.
+ */
 @Tag("slow")
 class FollowerLogTest {
     private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
@@ -121,7 +124,10 @@ class FollowerLogTest {
         assertThat(ask(SECOND_TERM, first, configuration(SECOND_TERM, 1))).isEqualTo(AppendResult.SUCCESS);
     }
 
-    /** After a lost connection, a leader sends entries again and adds new ones, while the node still writes the first request. */
+    /**
+     * After a lost connection, a leader sends entries again and adds new ones, while the node still writes the first
+     * request.
+     */
     @Test
     void confirmsAnOverlappingRequestOnlyWhenAllItsEntriesAreThere() throws Exception {
         LogEntryProto previous = null;
@@ -139,8 +145,8 @@ class FollowerLogTest {
     }
 
     /**
-     * Ratis's flush index counts the old entries until they are gone. After a lost connection, the leader sends the new ones again,
-     * and Ratis confirms these at once.
+     * Ratis's flush index counts the old entries until they are gone. After a lost connection, the leader sends the new
+     * ones again, and Ratis confirms these at once.
      */
     @Test
     void doesNotConfirmAnEntryWhileTheDiskHasAnotherInItsPlace() throws Exception {
@@ -175,7 +181,10 @@ class FollowerLogTest {
         }
     }
 
-    /** The leader remembers that this node had entry 3. Ratis's leader takes a match index and the acknowledgement of a read from these fields. */
+    /**
+     * The leader remembers that this node had entry 3. Ratis's leader takes a match index and the acknowledgement of a
+     * read from these fields.
+     */
     @Test
     void aHeartbeatAfterALossNeitherResetsTheNextIndexNorConfirmsAnything() throws Exception {
         LogEntryProto lost = configuration(SECOND_TERM, 3);

@@ -47,7 +47,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** An operator changes only the members of the application's group. No peer has a data stream address, as after {@code ratis sh peer add}. */
+/**
+ * An operator changes only the members of the application's group. No peer has a data stream address, as after
+ * {@code ratis sh peer add}.
+ */
 @Timeout(300)
 class FollowingClusterTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);

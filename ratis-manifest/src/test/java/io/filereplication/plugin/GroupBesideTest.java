@@ -103,7 +103,10 @@ class GroupBesideTest {
         assertThat(current.toFile().list()).containsExactly("raft-meta");
     }
 
-    /** Without them, Ratis would close the group while a leader that has long missed this node pauses between its retries. */
+    /**
+     * Without them, Ratis would close the group while a leader that has long missed this node pauses between its
+     * retries.
+     */
     @Test
     void aLateMemberStartsWithTheMembersOfTheFileGroup() {
         assertThat(decide(SILENT, new Reply.Established(List.of(N1, N2, N3))))

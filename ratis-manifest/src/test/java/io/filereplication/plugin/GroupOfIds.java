@@ -12,7 +12,9 @@ import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftPeer;
 import org.jspecify.annotations.Nullable;
 
-/** Lets the simulation run the real {@link MemberChange}. The group always has a leader, and no addresses or filters. */
+/**
+ * Lets the simulation run the real {@link MemberChange}. The group always has a leader, and no addresses or filters.
+ */
 public abstract class GroupOfIds implements MemberChange.Group {
     protected abstract Set<NodeId> ids();
 

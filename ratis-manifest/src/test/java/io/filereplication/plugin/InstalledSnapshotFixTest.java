@@ -67,9 +67,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * A server accepts entries that are never committed, and then installs a snapshot that ends among them. Later it leads a group with
- * another server, which has only the first entry. The test plays the earlier leaders, in terms that the servers cannot reach by
- * their own elections. The state machine belongs to an application.
+ * A server accepts entries that are never committed, and then installs a snapshot that ends among them. Later it leads
+ * a group with another server, which has only the first entry. The test plays the earlier leaders, in terms that the
+ * servers cannot reach by their own elections. The state machine belongs to an application.
  */
 @Tag("slow")
 class InstalledSnapshotFixTest {
@@ -221,7 +221,10 @@ class InstalledSnapshotFixTest {
         return reply.get(60, TimeUnit.SECONDS).getResult();
     }
 
-    /** Sends a snapshot that ends with {@code last}. Returns null if the server rejects it, because it has work to do first. */
+    /**
+     * Sends a snapshot that ends with {@code last}. Returns null if the server rejects it, because it has work to do
+     * first.
+     */
     private @Nullable InstallSnapshotResult install(RaftServer to, LogEntryProto last, String words) throws Exception {
         ByteString bytes = ByteString.copyFromUtf8(words);
         byte[] digest = MessageDigest.getInstance("MD5").digest(bytes.toByteArray());

@@ -169,7 +169,10 @@ class LongLogTest {
         }
     }
 
-    /** Ratis's own trigger stays due until the next snapshot is written. Here, directories have taken the names of the next ones. */
+    /**
+     * Ratis's own trigger stays due until the next snapshot is written. Here, directories have taken the names of the
+     * next ones.
+     */
     @Test
     void anOperatorGetsTheNewestSnapshotWhileAPurgeIsDue() throws Exception {
         RaftProperties properties = new RaftProperties();

@@ -416,7 +416,10 @@ final class MemberChangeTest {
         assertThat(group.done).containsExactly("end of round", "voters [a, d]");
     }
 
-    /** With the last entry before the end of the round, files were registered that only c has. They would be lost with it. */
+    /**
+     * With the last entry before the end of the round, files were registered that only c has. They would be lost with
+     * it.
+     */
     @Test
     void twoOfThreeRemainingVotersNeedTheFiles() throws Exception {
         group.members = voters("a", "b", "c", "d");

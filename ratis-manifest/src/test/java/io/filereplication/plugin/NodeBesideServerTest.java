@@ -33,7 +33,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A program that uses Ratis's Netty RPC, and tolerates no second directory in its storage, runs a node beside its server. */
+/**
+ * A program that uses Ratis's Netty RPC, and tolerates no second directory in its storage, runs a node beside its
+ * server.
+ */
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
 class NodeBesideServerTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

@@ -27,7 +27,10 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs one node in a program that has no Micrometer, and a Ratis in which a private method and a private field have other names. */
+/**
+ * Runs one node in a program that has no Micrometer, and a Ratis in which a private method and a private field have
+ * other names.
+ */
 class OtherClassPathTest {
     private static final String GROUP = "b5a1e6e0-0000-4000-8000-000000000001";
     private static final ClassLoader OTHER = new OtherClassPath("io.micrometer.");
@@ -35,7 +38,9 @@ class OtherClassPathTest {
     private static List<String> problems;
     private static List<String> log;
 
-    /** Loads this library and Ratis anew. The libraries that Ratis has shaded are shared, because they load native code. */
+    /**
+     * Loads this library and Ratis anew. The libraries that Ratis has shaded are shared, because they load native code.
+     */
     private static final class OtherClassPath extends ClassLoader {
         private final String missing;
 

@@ -67,7 +67,9 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** One server of a group of two, set up as docs/snapshots.md says, except for one mistake. The other member never runs. */
+/**
+ * One server of a group of two, set up as docs/snapshots.md says, except for one mistake. The other member never runs.
+ */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
 class SetupCheckTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();

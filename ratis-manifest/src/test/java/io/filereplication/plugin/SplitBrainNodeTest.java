@@ -136,7 +136,10 @@ class SplitBrainNodeTest {
                         "The settings list n2 and n3, but this group of 1 voter has no such member"));
     }
 
-    /** Ratis closes a listener that does not find itself in its own list. So its list names a member that the group lacks. */
+    /**
+     * Ratis closes a listener that does not find itself in its own list. So its list names a member that the group
+     * lacks.
+     */
     @Test
     void aListenerStartsBeforeTheGroupHasIt() throws Exception {
         List<RaftPeer> voters = peers.subList(0, 1);
@@ -174,7 +177,10 @@ class SplitBrainNodeTest {
                 .containsExactly(peers.get(1));
     }
 
-    /** A leader sends its log before it makes a node a member. The node stops in between, and starts with its whole list again. */
+    /**
+     * A leader sends its log before it makes a node a member. The node stops in between, and starts with its whole list
+     * again.
+     */
     @Test
     @Tag("slow")
     void aNodeThatIsRestartedWhileItJoinsRepeatsItsRequest() throws Exception {
@@ -247,7 +253,10 @@ class SplitBrainNodeTest {
         awaitRejectedVote(third, peers.get(0), "another history");
     }
 
-    /** A transfer fails within its call only in a race, so the test starts one to a node that does not exist, past Ratis's checks. */
+    /**
+     * A transfer fails within its call only in a race, so the test starts one to a node that does not exist, past
+     * Ratis's checks.
+     */
     @Test
     void aLeaderAcceptsWritesAfterATransferThatFailedAtOnce() throws Exception {
         FileReplicationNode node = start(1, peers.subList(0, 1), LIMIT);
@@ -367,7 +376,10 @@ class SplitBrainNodeTest {
         assertThat(started.get(2).refusal()).get().asString().contains("its group had more");
     }
 
-    /** n2 lacks even the record of its log, and times out. n3 knows of n1's group. Both have empty logs, and would elect each other. */
+    /**
+     * n2 lacks even the record of its log, and times out. n3 knows of n1's group. Both have empty logs, and would elect
+     * each other.
+     */
     @Test
     @Tag("slow")
     void aNodeThatWaitsIsNotElectedByOneThatDoesNot() throws Exception {

@@ -28,7 +28,10 @@ import java.util.stream.Collectors;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/** A request that a test signs and sends byte by byte. Shares no code with the endpoint. Texts have one character for each byte. */
+/**
+ * A request that a test signs and sends byte by byte. Shares no code with the endpoint. Texts have one character for
+ * each byte.
+ */
 public final class Call {
     enum Form {
         SHA256(""),

@@ -22,7 +22,10 @@ import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** The fuzz targets of the endpoint's parsers. The corpus of a target has the same name below {@code src/test/resources/fuzz-s3}. */
+/**
+ * The fuzz targets of the endpoint's parsers. The corpus of a target has the same name below
+ * {@code src/test/resources/fuzz-s3}.
+ */
 public final class S3Fuzz {
     static final Map<String, FuzzTarget> TARGETS = Map.of(
             "head",

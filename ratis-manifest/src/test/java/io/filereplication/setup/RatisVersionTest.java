@@ -31,7 +31,9 @@ class RatisVersionTest {
         };
     }
 
-    /** Loads this library anew, beside a Ratis without Maven's metadata and without the classes that 3.3.0 has added. */
+    /**
+     * Loads this library anew, beside a Ratis without Maven's metadata and without the classes that 3.3.0 has added.
+     */
     private static final class RepackagedOlderRatis extends ClassLoader {
         RepackagedOlderRatis() {
             super(REAL);

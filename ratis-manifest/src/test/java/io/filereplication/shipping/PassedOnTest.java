@@ -19,7 +19,9 @@ import org.apache.ratis.statemachine.StateMachine.FollowerEventApi;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** A newer Ratis may add a method with a default. The wrapper would compile, and hide the application's implementation. */
+/**
+ * A newer Ratis may add a method with a default. The wrapper would compile, and hide the application's implementation.
+ */
 class PassedOnTest {
     /** The wrapper handles these itself, and {@link ShippedStateMachineTest} checks them. */
     private static final Set<String> HANDLED = Set.of(

@@ -644,7 +644,10 @@ class ShippedStateMachineTest {
                 .toList();
     }
 
-    /** Ratis writes this file for each file that it installs. {@code SimpleStateMachineStorage} and its users look for it. */
+    /**
+     * Ratis writes this file for each file that it installs. {@code SimpleStateMachineStorage} and its users look for
+     * it.
+     */
     @Test
     void theMd5FileArrivesAlthoughTheStateMachineNamesNoDigest() throws Exception {
         own.applied(20);
@@ -704,7 +707,10 @@ class ShippedStateMachineTest {
                 .isNotNull();
     }
 
-    /** Applies entries like Ratis, and returns the snapshot that Ratis knows. Fails if Ratis asks more often than a snapshot is due. */
+    /**
+     * Applies entries like Ratis, and returns the snapshot that Ratis knows. Fails if Ratis asks more often than a
+     * snapshot is due.
+     */
     private long entries(long from, long to, long known) throws IOException {
         for (long i = from; i < to; i++) {
             own.applied(i);

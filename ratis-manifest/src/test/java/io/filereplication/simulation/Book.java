@@ -47,8 +47,8 @@ final class Book {
     }
 
     /**
-     * New bytes, unlike any before; empty ones are only alike in being empty. The n-th large content has the same chunks in every seed, so
-     * that {@link CachedSha256} knows them.
+     * New bytes, unlike any before; empty ones are only alike in being empty. The n-th large content has the same
+     * chunks in every seed, so that {@link CachedSha256} knows them.
      */
     byte[] newContent(int size) {
         boolean isLarge = size >= PrefixDigests.CHUNK_BYTES;

@@ -12,8 +12,9 @@ import java.util.zip.CRC32;
 import java.util.zip.CRC32C;
 
 /**
- * A SHA-256 that remembers its state after each block of input. The nodes hash equal bytes many times, which takes half of a seed's time
- * on a processor without SHA instructions. Two CRCs identify a block, so the digests are the real ones unless an attacker chooses the bytes.
+ * A SHA-256 that remembers its state after each block of input. The nodes hash equal bytes many times, which takes half
+ * of a seed's time on a processor without SHA instructions. Two CRCs identify a block, so the digests are the real ones
+ * unless an attacker chooses the bytes.
  */
 final class CachedSha256 extends MessageDigestSpi implements Cloneable {
     private static final String ALGORITHM = "SHA-256";

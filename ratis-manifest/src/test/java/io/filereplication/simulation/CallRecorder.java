@@ -9,7 +9,10 @@ import java.lang.reflect.Proxy;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** Forwards the calls of {@link FileReplication} and its changes, and records the methods that have returned. See {@link EveryCallTest}. */
+/**
+ * Forwards the calls of {@link FileReplication} and its changes, and records the methods that have returned. See
+ * {@link EveryCallTest}.
+ */
 record CallRecorder(Object target, Set<Method> returned) implements InvocationHandler {
     static <T> T wrap(Class<T> type, Object target, Set<Method> returned) {
         return type.cast(Proxy.newProxyInstance(

@@ -34,8 +34,9 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
- * Concurrent callers of the whole API, on three paths and with three contents, so that their calls meet. They come in short bursts. After
- * each burst the faults end, and then every call must end and every change must be published. Continuous calls would hide a lost event.
+ * Concurrent callers of the whole API, on three paths and with three contents, so that their calls meet. They come in
+ * short bursts. After each burst the faults end, and then every call must end and every change must be published.
+ * Continuous calls would hide a lost event.
  */
 final class Callers {
     /** The attribute that tells the puts of equal contents apart. */
@@ -469,7 +470,10 @@ final class Callers {
         });
     }
 
-    /** Renames a new file over the path, and registers it. Not while the registration may fail, which would leave a damaged node. */
+    /**
+     * Renames a new file over the path, and registers it. Not while the registration may fail, which would leave a
+     * damaged node.
+     */
     private void overwrite(Life life, FilePath path) {
         boolean mayFail = conditions == Conditions.FAULTY || conditions == Conditions.SHORT_OF_SPACE;
         if (!mayFail && !Objects.requireNonNull(life.switching()).isHeld()) {
@@ -482,7 +486,10 @@ final class Callers {
         }
     }
 
-    /** Writes a new file in place, finds it among the unregistered ones, and registers it. A task of its own is not interrupted. */
+    /**
+     * Writes a new file in place, finds it among the unregistered ones, and registers it. A task of its own is not
+     * interrupted.
+     */
     private void adopt(Life life) {
         if (conditions != Conditions.CALM) {
             return;
@@ -642,7 +649,9 @@ final class Callers {
         return calls.await(result);
     }
 
-    /** Makes a call that puts files. If its caller supplies the bytes and nothing fails, only a conflict may reject it. */
+    /**
+     * Makes a call that puts files. If its caller supplies the bytes and nothing fails, only a conflict may reject it.
+     */
     private void judge(Calls calls, String name, Calls.Put put) {
         calls.put(name, request -> {
             try {
@@ -681,7 +690,10 @@ final class Callers {
         }
     }
 
-    /** Each published file can be opened at once, unless the burst had faults or the node is still recovering from earlier ones. */
+    /**
+     * Each published file can be opened at once, unless the burst had faults or the node is still recovering from
+     * earlier ones.
+     */
     private void requireReadable(SimulatedNode node) {
         Life life = running(node);
         boolean isHealthy = !recovering.remove(node) && conditions != Conditions.FAULTY && node.damagedAt() < burstStep;
@@ -703,7 +715,9 @@ final class Callers {
         }
     }
 
-    /** Nothing has noticed the damage so far, and only a scan deletes the bytes of failed puts. An operator does both. */
+    /**
+     * Nothing has noticed the damage so far, and only a scan deletes the bytes of failed puts. An operator does both.
+     */
     private void repair() {
         for (SimulatedNode node : world.nodes()) {
             Life life = running(node);

@@ -25,7 +25,9 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
-/** The application's calls of the real {@link FileReplication} in one life. Each method blocks, and any call may fail. */
+/**
+ * The application's calls of the real {@link FileReplication} in one life. Each method blocks, and any call may fail.
+ */
 final class Calls {
     /** Each simulated node has a filter, which takes no upload without attributes. */
     private static final Attributes OF_STREAMS = Attributes.of(Map.of("from", "stream"));

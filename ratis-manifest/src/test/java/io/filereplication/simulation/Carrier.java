@@ -4,8 +4,8 @@ import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A thread that carries one task after another, and runs only while it has the baton. Kept for the next simulation, because a
- * new thread costs more than a short task.
+ * A thread that carries one task after another, and runs only while it has the baton. Kept for the next simulation,
+ * because a new thread costs more than a short task.
  */
 final class Carrier extends Thread {
     private final CarrierPool pool;

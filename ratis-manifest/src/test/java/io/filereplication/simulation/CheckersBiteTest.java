@@ -16,8 +16,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 
 /**
- * The checkers find what they are there for: with one part replaced by one that has a deliberate bug, some seed out of 400
- * violates what it should.
+ * The checkers find what they are there for: with one part replaced by one that has a deliberate bug, some seed out of
+ * 400 violates what it should.
  */
 @Tag("slow")
 final class CheckersBiteTest {

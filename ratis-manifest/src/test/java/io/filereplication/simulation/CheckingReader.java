@@ -15,8 +15,9 @@ import java.util.stream.LongStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Somebody who reads a node's files between any two switches: each change is there as a whole or not at all, and no path goes back to an older
- * version. After a start or an installed snapshot everything that the node has missed is one change.
+ * Somebody who reads a node's files between any two switches: each change is there as a whole or not at all, and no
+ * path goes back to an older version. After a start or an installed snapshot everything that the node has missed is one
+ * change.
  */
 final class CheckingReader {
     private final World world;
@@ -82,8 +83,8 @@ final class CheckingReader {
     }
 
     /**
-     * True if the node still shows all files of before. If it shows new ones, the others must be right, too: the log may have given a path
-     * again what it had before, and may have gone on since the switch.
+     * True if the node still shows all files of before. If it shows new ones, the others must be right, too: the log
+     * may have given a path again what it had before, and may have gone on since the switch.
      */
     private boolean isBefore(SimulatedNode node, Reader reader, long applied) {
         List<FilePath> old = new ArrayList<>();
@@ -182,7 +183,9 @@ final class CheckingReader {
         return shown;
     }
 
-    /** Not if the disturbance or the application has had its hands on the file, or if the file is older than the log. */
+    /**
+     * Not if the disturbance or the application has had its hands on the file, or if the file is older than the log.
+     */
     private boolean isSeen(SimulatedNode node, FilePath path) {
         byte[] shown = world.checks().shown(node, path);
         boolean isOlder = shown != null && world.book().isFormer(path, shown);

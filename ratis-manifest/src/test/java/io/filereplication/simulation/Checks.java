@@ -123,7 +123,10 @@ final class Checks {
         return seen(node).names.get(path);
     }
 
-    /** A put of {@code origin} was registered in the round of its promises. If puts wait for a majority, it has the bytes. */
+    /**
+     * A put of {@code origin} was registered in the round of its promises. If puts wait for a majority, it has the
+     * bytes.
+     */
     void registered(Life origin, FilePath path, Sha256 sha256, long round) {
         List<NodeId> holders = new ArrayList<>();
         for (SimulatedNode node : world.nodes()) {
@@ -191,7 +194,10 @@ final class Checks {
         observe(node, path);
     }
 
-    /** The file of the path was damaged, taken away or overwritten. A promise ends with its bytes, unless they have a link in {@code kept/}. */
+    /**
+     * The file of the path was damaged, taken away or overwritten. A promise ends with its bytes, unless they have a
+     * link in {@code kept/}.
+     */
     private void destroyed(SimulatedNode node, FilePath path) {
         byte[] before = shown(node, path);
         Sha256 digest = before == null ? null : world.book().digestOfKnown(before);
@@ -397,7 +403,10 @@ final class Checks {
         }
     }
 
-    /** The file at the path {@code from} gets a name in {@code kept/}: to lose its path, to be registered, or for another path. Only the first implies a promise. */
+    /**
+     * The file at the path {@code from} gets a name in {@code kept/}: to lose its path, to be registered, or for
+     * another path. Only the first implies a promise.
+     */
     void linked(SimulatedNode node, String from, String name) {
         Life life = node.life();
         boolean isForeign = name.startsWith(FOREIGN);
@@ -665,7 +674,10 @@ final class Checks {
         return firstOf(this::unrest);
     }
 
-    /** Like {@link #unrest()}, but without the work of a scan: damage may stay unnoticed, and the bytes of failed puts may stay. */
+    /**
+     * Like {@link #unrest()}, but without the work of a scan: damage may stay unnoticed, and the bytes of failed puts
+     * may stay.
+     */
     @Nullable
     String unpublished() {
         return firstOf(node -> unpublished(node, node.injured()));
@@ -778,7 +790,10 @@ final class Checks {
         return node.unrecorded().contains(path) && life.files().published(path) == null;
     }
 
-    /** True if the application has replaced the file of a registered, unwanted content, and the store no longer trusts the path. */
+    /**
+     * True if the application has replaced the file of a registered, unwanted content, and the store no longer trusts
+     * the path.
+     */
     static boolean isPlacedOverUnwanted(SimulatedNode node, Life life, FilePath path) {
         FileEntry registered = life.manifest().get(path);
         PublishedFile known = life.files().published(path);
@@ -797,7 +812,10 @@ final class Checks {
                 && !Arrays.equals(bytes, world.book().contentOf(entry.path(), entry.contentLsn()));
     }
 
-    /** A node has no file that its filter excludes, except files that it put itself, and files from before the log began again. */
+    /**
+     * A node has no file that its filter excludes, except files that it put itself, and files from before the log began
+     * again.
+     */
     private void unwanted(SimulatedNode node, Map<FilePath, byte[]> found) {
         found.forEach((path, bytes) -> {
             List<Lsn> versions = node.wants(path) || node.wasOverwritten(path, 0)

@@ -3,9 +3,9 @@ package io.filereplication.simulation;
 import java.util.Locale;
 
 /**
- * Prints the times of a {@link Spread} for groups of several sizes, as multiples of the limit. {@code simulation.members} lists the sizes,
- * {@code simulation.mb} is the size of all {@code simulation.files} files together, and {@code simulation.mbit} the rate of each link.
- * Members beyond {@code simulation.voters} are listeners.
+ * Prints the times of a {@link Spread} for groups of several sizes, as multiples of the limit.
+ * {@code simulation.members} lists the sizes, {@code simulation.mb} is the size of all {@code simulation.files} files
+ * together, and {@code simulation.mbit} the rate of each link. Members beyond {@code simulation.voters} are listeners.
  */
 final class Curve {
     private static final int MAX_FILES = 10_000;

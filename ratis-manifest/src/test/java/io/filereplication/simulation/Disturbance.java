@@ -17,7 +17,10 @@ import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
-/** What happens to the cluster while it is disturbed: the applications' work and the world's mischief, drawn from the seed. */
+/**
+ * What happens to the cluster while it is disturbed: the applications' work and the world's mischief, drawn from the
+ * seed.
+ */
 final class Disturbance {
     private static final List<FilePath> PATHS =
             Stream.of("a", "b", "c", "d/x", "d/y", "e/f/z").map(FilePath::of).toList();
@@ -109,7 +112,10 @@ final class Disturbance {
         }
     }
 
-    /** All members lose their Raft directories. Somebody registers again what is left, and accepts the manifest on each node. */
+    /**
+     * All members lose their Raft directories. Somebody registers again what is left, and accepts the manifest on each
+     * node.
+     */
     private void loseLog() {
         if (faults.below(2) == 0) {
             world.awaitRareMoment(any(world.nodes()));
@@ -205,8 +211,9 @@ final class Disturbance {
     }
 
     /**
-     * Where nobody puts: a file that is written in place of one that is on its way here is taken for a foreign one. If there is one already,
-     * it is deleted, and registered again while it is being removed, by a process that may die with that on its way.
+     * Where nobody puts: a file that is written in place of one that is on its way here is taken for a foreign one. If
+     * there is one already, it is deleted, and registered again while it is being removed, by a process that may die
+     * with that on its way.
      */
     private void registerInPlace(SimulatedNode node) {
         Life life = node.life();
@@ -484,7 +491,10 @@ final class Disturbance {
         }
     }
 
-    /** Not if another log has failed: the others have to be a majority. The process is started again soon, or when nothing fails any more. */
+    /**
+     * Not if another log has failed: the others have to be a majority. The process is started again soon, or when
+     * nothing fails any more.
+     */
     private void failLog(SimulatedNode node) {
         Life life = node.life();
         if (life != null && life.isOpen() && world.nodes().stream().noneMatch(SimulatedNode::hasFailedLog)) {

@@ -10,14 +10,20 @@ import java.util.TreeSet;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** What follows the disturbance: nothing fails any more, and the cluster has to come to rest; then everybody closes in good order. */
+/**
+ * What follows the disturbance: nothing fails any more, and the cluster has to come to rest; then everybody closes in
+ * good order.
+ */
 final class Ending {
     private static final long SECOND = 1_000_000_000L;
     /** After this no put is on its way any more, so no file is deleted or replaced. */
     private static final long LAST_PUT_SECONDS = 60;
     /** Longer than a scan and two rounds take. */
     private static final long RESTART_AFTER_SECONDS = 200;
-    /** A simulation that looks for another violation gives up after this, because a cluster without rest takes long to simulate. */
+    /**
+     * A simulation that looks for another violation gives up after this, because a cluster without rest takes long to
+     * simulate.
+     */
     private static final long OTHER_BUG_TIMEOUT_SECONDS = 60;
     /** Of so many simulations one loses, in the end, every copy of a file. */
     private static final int ONE_LOSES_EVERYTHING = 6;
@@ -64,7 +70,10 @@ final class Ending {
         close(unrest);
     }
 
-    /** Ends the faults, and waits until each call has ended and each change is published. Returns false after a violation. */
+    /**
+     * Ends the faults, and waits until each call has ended and each change is published. Returns false after a
+     * violation.
+     */
     boolean settle() {
         mendEverything();
         String unpublished = await(world.checks()::unpublished);
@@ -205,8 +214,8 @@ final class Ending {
     }
 
     /**
-     * Every copy of one file goes bad. Everybody who wants it has to find out, by scrubbing, and to say that nobody has it, unless a
-     * good copy turns up after all; and the next put of it has to heal everything.
+     * Every copy of one file goes bad. Everybody who wants it has to find out, by scrubbing, and to say that nobody has
+     * it, unless a good copy turns up after all; and the next put of it has to heal everything.
      */
     private @Nullable String loseEveryCopy() {
         // A late call could register the rotten file again, after the put that is to heal it.

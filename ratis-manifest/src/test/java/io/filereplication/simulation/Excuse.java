@@ -70,7 +70,9 @@ enum Excuse {
 
     // Calls.
 
-    /** The application has not stopped writing, as a drain requires: the log still decided its changes at the timeout. */
+    /**
+     * The application has not stopped writing, as a drain requires: the log still decided its changes at the timeout.
+     */
     NODE_KEPT_WRITING(Check.DRAIN_FINISHES),
 
     // Pulls and readiness.

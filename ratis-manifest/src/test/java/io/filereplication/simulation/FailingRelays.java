@@ -12,9 +12,9 @@ import java.util.Locale;
 import java.util.SplittableRandom;
 
 /**
- * A {@link Spread} in which one of five members fails. Consecutive seeds go through the faults and phases, and each draws the member and
- * the chunk. Besides {@link Checks}, the failure must not delay the other members for long. The main method takes the properties of
- * {@link SimulationMain}.
+ * A {@link Spread} in which one of five members fails. Consecutive seeds go through the faults and phases, and each
+ * draws the member and the chunk. Besides {@link Checks}, the failure must not delay the other members for long. The
+ * main method takes the properties of {@link SimulationMain}.
  */
 final class FailingRelays {
     /** A read-only disk has a test of its own, with a tighter bound. */

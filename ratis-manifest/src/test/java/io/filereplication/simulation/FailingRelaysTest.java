@@ -10,7 +10,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Members behind links relay a large file. All times are virtual. docs/internals/campaigns.md has the command for more seeds. */
+/**
+ * Members behind links relay a large file. All times are virtual. docs/internals/campaigns.md has the command for more
+ * seeds.
+ */
 @Tag("slow")
 final class FailingRelaysTest {
     @BeforeAll
@@ -65,7 +68,9 @@ final class FailingRelaysTest {
                 .isBetween(1.0, 1.8);
     }
 
-    /** The members pull registered files, and a worker needs longer for its batch than any timer of a fast link waits. */
+    /**
+     * The members pull registered files, and a worker needs longer for its batch than any timer of a fast link waits.
+     */
     @Test
     void aTreeWithOneCopyTakesTheChainBehindSlowLinks() {
         // Most seeds need 1.3 copies. In about one of eight, the members pass over their relay.

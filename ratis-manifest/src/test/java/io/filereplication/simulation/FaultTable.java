@@ -50,7 +50,10 @@ final class FaultTable {
         return totals.values().stream().mapToLong(Long::longValue).sum();
     }
 
-    /** The kinds of faults that did not happen, and the states of a pull that no fault has met. Nothing meets a pull that has ended. */
+    /**
+     * The kinds of faults that did not happen, and the states of a pull that no fault has met. Nothing meets a pull
+     * that has ended.
+     */
     List<String> unseen() {
         Stream<FaultKind> kinds = totals.keySet().stream().filter(kind -> total(kind) == 0);
         Stream<PullProbe.State> states = Arrays.stream(PullProbe.State.values())

@@ -7,8 +7,8 @@ import java.util.Set;
 import java.util.SplittableRandom;
 
 /**
- * Decides what fails, and counts what was felt. A fault counts where the code under test met it: a message that was lost
- * counts when the receiver waits in vain, one that nobody would have read does not count.
+ * Decides what fails, and counts what was felt. A fault counts where the code under test met it: a message that was
+ * lost counts when the receiver waits in vain, one that nobody would have read does not count.
  */
 final class Faults {
     private final Kernel kernel;

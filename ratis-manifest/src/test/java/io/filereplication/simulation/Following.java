@@ -14,8 +14,8 @@ import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An application that follows a prefix during one burst. Each view that its callback gets is the manifest at one index, and the last one is
- * current. The directories are real, and have copies of the simulated files.
+ * An application that follows a prefix during one burst. Each view that its callback gets is the manifest at one index,
+ * and the last one is current. The directories are real, and have copies of the simulated files.
  */
 final class Following {
     private static final long POLL_NANOS = 500_000_000L;
@@ -50,7 +50,10 @@ final class Following {
         followed.onNewView(() -> read(followed));
     }
 
-    /** A follower holds a real lock while it uses the disk, so a second task would block the kernel. Its first pass has not begun yet. */
+    /**
+     * A follower holds a real lock while it uses the disk, so a second task would block the kernel. Its first pass has
+     * not begun yet.
+     */
     private void useVirtualLock(FollowedViews followed) {
         try {
             Field lock = followed.getClass().getDeclaredField("passing");

@@ -34,7 +34,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Node 1 gets a put from a client whose link is as fast as those of the members. {@link Checks} watches as in every simulation. */
+/**
+ * Node 1 gets a put from a client whose link is as fast as those of the members. {@link Checks} watches as in every
+ * simulation.
+ */
 @Tag("slow")
 final class ForwardingTest {
     private static final long SECOND = 1_000_000_000L;
@@ -172,7 +175,10 @@ final class ForwardingTest {
         });
     }
 
-    /** The client ends when the members have half of the file, and a chunk takes longer than the grace of a relay on a fast link. */
+    /**
+     * The client ends when the members have half of the file, and a chunk takes longer than the grace of a relay on a
+     * fast link.
+     */
     @Test
     void aTakeoverBehindSlowLinksLeavesTheChainIntact() {
         run(3, () -> {
@@ -485,7 +491,9 @@ final class ForwardingTest {
         assertThat(result.reports()).as(result.summary()).isEmpty();
     }
 
-    /** Returns the seconds from the client's first byte until the put has ended. {@code client} runs before each piece. */
+    /**
+     * Returns the seconds from the client's first byte until the put has ended. {@code client} runs before each piece.
+     */
     private double put(FilePath path, byte[] content, IntPredicate client) {
         long begun = kernel.now();
         int[] before = {0};

@@ -12,8 +12,8 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs tasks one at a time over virtual time. There is one baton; whoever has it runs, and gives it away only in here. Which
- * of the runnable tasks goes on is drawn from the seed; when there is none, time moves to the next alarm.
+ * Runs tasks one at a time over virtual time. There is one baton; whoever has it runs, and gives it away only in here.
+ * Which of the runnable tasks goes on is drawn from the seed; when there is none, time moves to the next alarm.
  *
  * <p>All methods but {@link #run} are called with the baton, that is, by a task.
  */
@@ -245,8 +245,8 @@ final class Kernel {
     }
 
     /**
-     * Waits until {@code condition} holds at a step of somebody, and goes on at that very moment, or until {@code nanos} have
-     * passed. The condition only looks.
+     * Waits until {@code condition} holds at a step of somebody, and goes on at that very moment, or until
+     * {@code nanos} have passed. The condition only looks.
      */
     void awaitMoment(BooleanSupplier condition, long nanos) {
         Ambush ambush = new Ambush(current(), condition);
@@ -337,7 +337,10 @@ final class Kernel {
         }
     }
 
-    /** Ends a process: its tasks unwind, what has not begun is forgotten. The caller's own task goes on until its next step. */
+    /**
+     * Ends a process: its tasks unwind, what has not begun is forgotten. The caller's own task goes on until its next
+     * step.
+     */
     void end(SimulatedProcess process) {
         process.end(now());
         wakeAll();
@@ -374,7 +377,10 @@ final class Kernel {
 
     // The baton.
 
-    /** Carries {@code first} and then whatever is chosen next and has no thread yet. Called by the carrier with the baton. */
+    /**
+     * Carries {@code first} and then whatever is chosen next and has no thread yet. Called by the carrier with the
+     * baton.
+     */
     void carry(Carrier carrier, Task first) {
         Task task = first;
         while (true) {

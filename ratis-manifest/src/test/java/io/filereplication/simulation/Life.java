@@ -69,7 +69,10 @@ import java.util.function.Consumer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** One life of a node's process, wired as the plugin wires it: the real client, manifest, puller, server and store, with their real pools. */
+/**
+ * One life of a node's process, wired as the plugin wires it: the real client, manifest, puller, server and store, with
+ * their real pools.
+ */
 final class Life {
     static final GroupId GROUP = GroupId.of("00000000-0000-0000-0000-00000000f11e");
 
@@ -439,7 +442,10 @@ final class Life {
         return process;
     }
 
-    /** The sets of voters of which a put of this process may have had a quorum, from the round {@code first} to {@code last}. */
+    /**
+     * The sets of voters of which a put of this process may have had a quorum, from the round {@code first} to
+     * {@code last}.
+     */
     List<Set<NodeId>> voters(long first, long last) {
         return votersByRound.subMap(first, true, last, true).values().stream()
                 .flatMap(Set::stream)
@@ -587,7 +593,9 @@ final class Life {
         }
     }
 
-    /** Drains, and checks that nothing is fetched. A paused node may begin to publish a kept file at any time. Blocks. */
+    /**
+     * Drains, and checks that nothing is fetched. A paused node may begin to publish a kept file at any time. Blocks.
+     */
     void drain(Duration timeout) {
         Puller made = puller;
         PullProbe probed = probe;

@@ -15,8 +15,9 @@ import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The links between the nodes and a switch, each with a rate in both directions. A connection carries its messages one after another.
- * Connections share a link as TCP does at best: all get the same rate, except those that the link at their other end holds back.
+ * The links between the nodes and a switch, each with a rate in both directions. A connection carries its messages one
+ * after another. Connections share a link as TCP does at best: all get the same rate, except those that the link at
+ * their other end holds back.
  */
 final class Links {
     /** One of the connections between two nodes, in the direction of the responses. */
@@ -71,8 +72,8 @@ final class Links {
     }
 
     /**
-     * Runs {@code onEnd}, which must not make a step, when the message has passed both links or was dropped. That is at once if the nodes
-     * have no links.
+     * Runs {@code onEnd}, which must not make a step, when the message has passed both links or was dropped. That is at
+     * once if the nodes have no links.
      */
     void carry(Connection connection, int bytes, BooleanSupplier isDropped, Runnable onEnd) {
         if (links.isEmpty()) {
@@ -159,7 +160,10 @@ final class Links {
         return flow.doneBytes >= first.bytes() || first.isDropped().getAsBoolean();
     }
 
-    /** Max-min fairness: the direction with the smallest share fixes the rate of its flows, and the other flows divide the rest. */
+    /**
+     * Max-min fairness: the direction with the smallest share fixes the rate of its flows, and the other flows divide
+     * the rest.
+     */
     private void divide() {
         List<Flow> unserved = new ArrayList<>(flows.values());
         for (Flow flow : unserved) {

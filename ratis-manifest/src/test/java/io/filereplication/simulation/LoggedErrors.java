@@ -5,8 +5,8 @@ import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 
 /**
- * Hears what the code under test logs as an error, which it does only for what it did not expect: that is a violation. The
- * simple logger writes to {@link System#err}.
+ * Hears what the code under test logs as an error, which it does only for what it did not expect: that is a violation.
+ * The simple logger writes to {@link System#err}.
  */
 final class LoggedErrors extends PrintStream {
     private static final String ERROR = "ERROR ";

@@ -78,7 +78,10 @@ final class Network {
         return new Transport(node, process);
     }
 
-    /** A request that gets nowhere. As in the real transport, the reader waits for the failure, and so can cancel the wait. */
+    /**
+     * A request that gets nowhere. As in the real transport, the reader waits for the failure, and so can cancel the
+     * wait.
+     */
     private final class Unanswered implements PeerTransport.Response {
         private final long deadline;
         private final Supplier<FetchException> failure;
@@ -164,7 +167,10 @@ final class Network {
             return exchange;
         }
 
-        /** The time until a request arrives. As over TCP, it does not overtake an earlier one, and its sender does not wait. */
+        /**
+         * The time until a request arrives. As over TCP, it does not overtake an earlier one, and its sender does not
+         * wait.
+         */
         private long delay(NodeId peer, Lane lane) {
             long arrival = arrivals.merge(
                     new Links.Connection(peer, self.id(), lane),

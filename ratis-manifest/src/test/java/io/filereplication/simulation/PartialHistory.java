@@ -11,9 +11,9 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Which chunks of a version this life has received and verified. Whoever fetches them once more needs a reason: the disk of this node failed
- * in between, so that nobody knows what is there; or the bytes were deleted when nobody needed them, because the manifest did not hold the
- * version or it was here.
+ * Which chunks of a version this life has received and verified. Whoever fetches them once more needs a reason: the
+ * disk of this node failed in between, so that nobody knows what is there; or the bytes were deleted when nobody needed
+ * them, because the manifest did not hold the version or it was here.
  */
 final class PartialHistory {
     private final Life life;

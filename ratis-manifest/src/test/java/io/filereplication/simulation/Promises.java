@@ -38,7 +38,9 @@ final class Promises {
     /** A change expires at most four times if each attempt takes up to 20 s. */
     private static final int MAX_EXPIRIES = 5;
 
-    /** An interrupted caller may leave a change that has been sent to the log. Its bytes are no garbage for this long. */
+    /**
+     * An interrupted caller may leave a change that has been sent to the log. Its bytes are no garbage for this long.
+     */
     private static final long OPEN_OUTCOME_NANOS = 5_000_000_000L;
 
     /** A node records the losses at once after a snapshot, but a slow disk needs seconds for each fsync. */
@@ -64,7 +66,10 @@ final class Promises {
     private final List<Request> running = new ArrayList<>();
     private final Map<String, Integer> expiries = new HashMap<>();
     private final Set<Attributes> rejected = new HashSet<>();
-    /** The last step at which a put of a content was rejected, and at which one has ended in any way, by the name in {@code kept/}. */
+    /**
+     * The last step at which a put of a content was rejected, and at which one has ended in any way, by the name in
+     * {@code kept/}.
+     */
     private final Map<String, Long> rejectedAt = new HashMap<>();
 
     private final Map<String, Long> endedAt = new HashMap<>();
@@ -75,7 +80,10 @@ final class Promises {
     /** The first step at which a node had a file in {@code kept/} while its disk was full, by the node and the name. */
     private final Map<String, Long> keptWhenFullAt = new HashMap<>();
 
-    /** The step at which a task has last looked for garbage. Bytes that arrive while it then waits for the round are too late for it. */
+    /**
+     * The step at which a task has last looked for garbage. Bytes that arrive while it then waits for the round are too
+     * late for it.
+     */
     private final Map<Task, Long> searchedAt = new HashMap<>();
 
     private final Map<Life, Long> earlyFiles = new HashMap<>();
@@ -100,7 +108,10 @@ final class Promises {
     private record Loss(FileEntry entry, int position, long step, long nanos, boolean isReplaced, boolean isMoved) {}
 
     private record Skip(SimulatedNode node, SimulatedProcess process, long nanos, int afterPosition, int lastPosition) {
-        /** True if the node has skipped both changes, has forgotten the put in a restart, or has stopped before it could record the loss. */
+        /**
+         * True if the node has skipped both changes, has forgotten the put in a restart, or has stopped before it could
+         * record the loss.
+         */
         boolean hides(Put put, int loss) {
             boolean hasForgotten =
                     afterPosition < loss && process != put.holders().get(node);
@@ -368,7 +379,10 @@ final class Promises {
         journalLostAt = kernel.steps();
     }
 
-    /** Notices files that have left the trash before their time, which the node counts. Returns true if there are new ones. */
+    /**
+     * Notices files that have left the trash before their time, which the node counts. Returns true if there are new
+     * ones.
+     */
     boolean noticeEvictions(Life life) {
         long now = life.isOpen() ? life.files().trash().earlyFiles() : 0;
         Long before = earlyFiles.put(life, now);
@@ -379,7 +393,10 @@ final class Promises {
         return hasGrown;
     }
 
-    /** A directory of the trash is synced, which follows each deletion. Only a lack of space evicts files from a trash of the default size. */
+    /**
+     * A directory of the trash is synced, which follows each deletion. Only a lack of space evicts files from a trash
+     * of the default size.
+     */
     void trashChanged(Life life) {
         if (noticeEvictions(life) && world.variant().trash().equals(TrashLimits.DEFAULT)) {
             for (String name : life.node().disk().ownNames("kept")) {

@@ -83,7 +83,10 @@ final class RaftClient implements Writer.Log, MemberTransport {
         throw new IOException("The leader has not replied");
     }
 
-    /** A file that has rotted can be registered in place. The checkers could not tell it from damage, so the leader rejects it. */
+    /**
+     * A file that has rotted can be registered in place. The checkers could not tell it from damage, so the leader
+     * rejects it.
+     */
     private boolean hasUnknownContent(LogEntryProto entry) {
         return entry.getChanges().getChangesList().stream()
                 .flatMap(change -> change.getPutsList().stream())

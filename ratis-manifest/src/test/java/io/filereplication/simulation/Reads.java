@@ -80,7 +80,10 @@ final class Reads {
         }
     }
 
-    /** True if the node's manifest has matched at some time of this call. The node may be in the middle of its next log entry. */
+    /**
+     * True if the node's manifest has matched at some time of this call. The node may be in the middle of its next log
+     * entry.
+     */
     private boolean wasManifest(Predicate<SortedMap<FilePath, FileEntry>> matches) {
         long applying = Math.min(log.lastIndex(), life.manifest().appliedIndex() + 1);
         return IntStream.rangeClosed(log.positionOf(appliedBefore), log.positionOf(applying))
@@ -196,7 +199,10 @@ final class Reads {
         return slash < 0 ? name : name.substring(0, slash + 1);
     }
 
-    /** {@link Promises} checks that {@code versions} is complete. {@code deleted} must be the part of it whose paths are unregistered. */
+    /**
+     * {@link Promises} checks that {@code versions} is complete. {@code deleted} must be the part of it whose paths are
+     * unregistered.
+     */
     private void trash(String prefix) {
         long failures = node.storageFaults();
         List<DeletedFile> before = files.versions(prefix);

@@ -21,8 +21,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The entries that Raft has committed, and their effect on the leader's manifest. An entry may have several changes, and each is atomic by
- * itself. So the changes have numbers of their own, their <em>positions</em>. Position 0 is the empty manifest.
+ * The entries that Raft has committed, and their effect on the leader's manifest. An entry may have several changes,
+ * and each is atomic by itself. So the changes have numbers of their own, their <em>positions</em>. Position 0 is the
+ * empty manifest.
  */
 final class ReplicatedLog {
     /** The manifest and the members after a log entry. Immutable. */

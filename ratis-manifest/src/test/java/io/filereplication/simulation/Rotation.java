@@ -11,9 +11,9 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * The secrets of all nodes, each in a file of its own, and the operator who rotates them as {@link ClusterSecrets} says: a
- * new one is accepted everywhere, then primary everywhere, then the old one goes; no node is a step ahead of one that has not
- * had time to read its file again.
+ * The secrets of all nodes, each in a file of its own, and the operator who rotates them as {@link ClusterSecrets}
+ * says: a new one is accepted everywhere, then primary everywhere, then the old one goes; no node is a step ahead of
+ * one that has not had time to read its file again.
  */
 final class Rotation implements AutoCloseable {
     private static final long READ_AGAIN_NANOS = 2_000_000_000L;

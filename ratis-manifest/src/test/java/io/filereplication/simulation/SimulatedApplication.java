@@ -15,8 +15,8 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The application in one life of a node. Its callbacks call back, as the API allows: a callback of {@link FileEvents} may block and may
- * call every method; a {@link ManifestListener} may call what returns at once.
+ * The application in one life of a node. Its callbacks call back, as the API allows: a callback of {@link FileEvents}
+ * may block and may call every method; a {@link ManifestListener} may call what returns at once.
  */
 final class SimulatedApplication implements FileEvents {
     private static final long SECOND = 1_000_000_000L;
@@ -124,7 +124,9 @@ final class SimulatedApplication implements FileEvents {
         }
     }
 
-    /** Waits until the node is closed, which ends this callback with its process. Then somebody starts the node again. */
+    /**
+     * Waits until the node is closed, which ends this callback with its process. Then somebody starts the node again.
+     */
     private void close() {
         if (!node.isBusy()) {
             kernel.spawn(kernel.world(), "close", () -> {

@@ -16,8 +16,8 @@ import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One life's way to its node's disk. Every call is a step, takes time, and may fail before or after it was done. At each of them the process
- * may die.
+ * One life's way to its node's disk. Every call is a step, takes time, and may fail before or after it was done. At
+ * each of them the process may die.
  */
 final class SimulatedDisk implements Disk {
     static final String READ_ONLY_ERROR = "Injected: Read-only file system";
@@ -28,7 +28,9 @@ final class SimulatedDisk implements Disk {
     private static final String JOURNAL = OWN + "/journal-";
     private static final String KEPT = OWN + "/kept/";
     private static final long MAX_USUAL = 2_000_000;
-    /** A simulated node syncs its files one by one. Behind links, the disk is faster, so that it does not limit a tree. */
+    /**
+     * A simulated node syncs its files one by one. Behind links, the disk is faster, so that it does not limit a tree.
+     */
     private static final int FASTER = 20;
 
     private static final long MAX_SLOW = 8_000_000_000L;
@@ -37,7 +39,10 @@ final class SimulatedDisk implements Disk {
     private final Faults faults;
     private final SimulatedNode node;
     private final MemoryDisk disk;
-    /** The names that a task has just linked to another kept file, or to a path that was replaced during the call. It deletes a link to a file that it did not mean. */
+    /**
+     * The names that a task has just linked to another kept file, or to a path that was replaced during the call. It
+     * deletes a link to a file that it did not mean.
+     */
     private final Map<String, Task> unconfirmed = new HashMap<>();
 
     SimulatedDisk(SimulatedNode node) {

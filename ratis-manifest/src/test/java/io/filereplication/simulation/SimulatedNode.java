@@ -82,11 +82,17 @@ final class SimulatedNode {
     private final Set<FilePath> unrecorded = new TreeSet<>();
     /** Paths that had such a file, which a power loss can bring back. */
     private final Set<FilePath> wereUnrecorded = new TreeSet<>();
-    /** The contents that this process has looked for and not found, because the file is something else, until something else is there. */
+    /**
+     * The contents that this process has looked for and not found, because the file is something else, until something
+     * else is there.
+     */
     private final Map<FilePath, Sha256> foundBad = new TreeMap<>();
 
     private final Set<Sha256> inPlace = new HashSet<>();
-    /** The paths whose file was ever damaged, taken away or overwritten, and the last step at which that happened to any. */
+    /**
+     * The paths whose file was ever damaged, taken away or overwritten, and the last step at which that happened to
+     * any.
+     */
     private final Set<FilePath> damaged = new HashSet<>();
 
     private final Set<String> rottenLinks = new HashSet<>();
@@ -286,7 +292,10 @@ final class SimulatedNode {
         knownIndex = 0;
     }
 
-    /** The files here belong to the present history of the log from now on, unless they are known to belong to another one. */
+    /**
+     * The files here belong to the present history of the log from now on, unless they are known to belong to another
+     * one.
+     */
     void opened() {
         history = Objects.requireNonNullElse(history, world.log().history());
     }
@@ -366,7 +375,10 @@ final class SimulatedNode {
         return hasLinks;
     }
 
-    /** The store has linked these files into a view. A view with an absolute path is real, because its follower modifies it. */
+    /**
+     * The store has linked these files into a view. A view with an absolute path is real, because its follower modifies
+     * it.
+     */
     void showView(Path directory, Set<String> created, Map<String, byte[]> files) throws StorageException {
         if (directory.isAbsolute()) {
             CopiedViews.write(directory, created, files);
@@ -588,8 +600,8 @@ final class SimulatedNode {
     }
 
     /**
-     * The next life finds the same files with other inodes. Not if the last switch was not finished: then the start must tell the old file from
-     * the new one by their inodes.
+     * The next life finds the same files with other inodes. Not if the last switch was not finished: then the start
+     * must tell the old file from the new one by their inodes.
      */
     void filesWillBeMoved() {
         filesWillBeMoved = diskClosed && !failedAtTheEnd && !journalFailed && !powerLost;
@@ -649,7 +661,10 @@ final class SimulatedNode {
         wasFull = false;
     }
 
-    /** True if this process has met a full disk since the last rest. Then replaced files may disappear before the new ones appear. */
+    /**
+     * True if this process has met a full disk since the last rest. Then replaced files may disappear before the new
+     * ones appear.
+     */
     boolean wasFull() {
         return wasFull;
     }
@@ -713,7 +728,9 @@ final class SimulatedNode {
         }
     }
 
-    /** This node's manifest has {@code entries}. An overwritten file is damage until its registration is applied here. */
+    /**
+     * This node's manifest has {@code entries}. An overwritten file is damage until its registration is applied here.
+     */
     void applied(Map<FilePath, FileEntry> entries) {
         for (FilePath path : List.copyOf(replacing)) {
             FileEntry entry = entries.get(path);

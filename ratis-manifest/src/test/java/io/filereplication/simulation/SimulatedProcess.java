@@ -1,6 +1,8 @@
 package io.filereplication.simulation;
 
-/** One life of one node, or the world around the nodes: what is killed or stopped at once. Touched with the baton only. */
+/**
+ * One life of one node, or the world around the nodes: what is killed or stopped at once. Touched with the baton only.
+ */
 final class SimulatedProcess {
     private final String name;
     private boolean ended;

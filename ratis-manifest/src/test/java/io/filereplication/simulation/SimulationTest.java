@@ -9,7 +9,10 @@ import org.junit.jupiter.api.Test;
 
 /** Several nodes under every fault that we know of, from one seed each; what must be true is asked at every step. */
 final class SimulationTest {
-    /** Each build runs the same seeds. docs/internals/campaigns.md has the command for many others, which should run every night. */
+    /**
+     * Each build runs the same seeds. docs/internals/campaigns.md has the command for many others, which should run
+     * every night.
+     */
     private static final long SEEDS = 60;
 
     private static final long SEEDS_WITH_CALLERS = 25;

@@ -29,7 +29,8 @@ class Source implements ReadableByteChannel {
     /**
      * A source of unknown size, whose pieces do not end with the chunks.
      *
-     * @param client gets the number of bytes after the next piece, and waits for them. Returns false if the client has vanished
+     * @param client gets the number of bytes after the next piece, and waits for them. Returns false if the client has
+     *     vanished
      */
     static ReadableByteChannel stream(byte[] content, IntPredicate client) {
         return new Source(content, client);

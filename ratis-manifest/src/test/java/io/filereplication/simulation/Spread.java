@@ -19,8 +19,9 @@ import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One large file, or a tree of files, on its way to all members over {@link Links}, and then to a new member whose link is as fast as all others together.
- * The nodes have the default settings, and nothing fails except one member as the plan says. {@link Checks} watches as in every simulation.
+ * One large file, or a tree of files, on its way to all members over {@link Links}, and then to a new member whose link
+ * is as fast as all others together. The nodes have the default settings, and nothing fails except one member as the
+ * plan says. {@link Checks} watches as in every simulation.
  */
 final class Spread {
     private static final long SECOND = 1_000_000_000L;
@@ -209,7 +210,10 @@ final class Spread {
                 () -> members.stream().allMatch(this::has));
     }
 
-    /** Of 100 files, 60 are tiny, 30 are 16 times as large, 9 are 250 times and one 1,200 times, as in the benchmark's tree. */
+    /**
+     * Of 100 files, 60 are tiny, 30 are 16 times as large, 9 are 250 times and one 1,200 times, as in the benchmark's
+     * tree.
+     */
     private int[] sizes() {
         int[] weights = IntStream.range(0, plan.files())
                 .map(number -> number * 37 % 100)

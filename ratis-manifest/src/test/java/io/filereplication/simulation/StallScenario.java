@@ -16,8 +16,9 @@ import java.util.OptionalLong;
 import java.util.function.BooleanSupplier;
 
 /**
- * Faults under which everything still replies, one after another, each with the bounds that the manual states. A stuck member must say so, and all
- * others must stay ready and take writes. Ratis is a fake here, so the campaign tests the hand-over and Ratis's connections.
+ * Faults under which everything still replies, one after another, each with the bounds that the manual states. A stuck
+ * member must say so, and all others must stay ready and take writes. Ratis is a fake here, so the campaign tests the
+ * hand-over and Ratis's connections.
  */
 final class StallScenario {
     private static final long SECOND = 1_000_000_000L;

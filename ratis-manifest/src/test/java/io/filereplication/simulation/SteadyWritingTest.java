@@ -14,7 +14,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** Puts of up to 1 MiB behind links. All times are virtual. docs/internals/campaigns.md has the command for more seeds. */
+/**
+ * Puts of up to 1 MiB behind links. All times are virtual. docs/internals/campaigns.md has the command for more seeds.
+ */
 @Tag("slow")
 final class SteadyWritingTest {
     private static final List<RelayFault> FAULTS = List.of(

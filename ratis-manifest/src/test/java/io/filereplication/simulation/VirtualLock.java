@@ -5,7 +5,9 @@ import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import org.jspecify.annotations.Nullable;
 
-/** A lock of one process in the simulation, which may be held across steps. Whoever waits may get it next, in any order. */
+/**
+ * A lock of one process in the simulation, which may be held across steps. Whoever waits may get it next, in any order.
+ */
 final class VirtualLock implements Lock {
     private final Kernel kernel;
     private final Signal free = new Signal();

@@ -10,9 +10,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 
-/** The {@link Scheduler} of one process in the simulation: a timer that runs one thing after another, and so many workers. */
+/**
+ * The {@link Scheduler} of one process in the simulation: a timer that runs one thing after another, and so many
+ * workers.
+ */
 final class VirtualScheduler implements Scheduler {
-    /** A task that sleeps longer than this at a time keeps others from its worker: what is to be tried again is scheduled. */
+    /**
+     * A task that sleeps longer than this at a time keeps others from its worker: what is to be tried again is
+     * scheduled.
+     */
     private static final Duration LONGEST_SLEEP = Duration.ofSeconds(1);
 
     private final Kernel kernel;

@@ -26,8 +26,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
  * The real {@code MemberChange} removes a voter while that voter and another member put files with {@code copies(1)}.
  * From the removal on, a remaining voter must have each registered file.
  *
- * <p>The log may be slow, pulls may be paused, and the leaving voter may restart. No notice is lost,
- * because the guarantee does not cover a member that is silent.
+ * <p>The log may be slow, pulls may be paused, and the leaving voter may restart. No notice is lost, because the
+ * guarantee does not cover a member that is silent.
  */
 final class VoterRemovals {
     /** The real code under this workload. */

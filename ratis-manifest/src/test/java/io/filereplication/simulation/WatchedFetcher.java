@@ -19,8 +19,9 @@ import java.util.Map;
 import java.util.Set;
 
 /**
- * The fetcher as the puller uses it, with a note in the task of which paths it is about, and an eye on what the puller makes
- * of the outcomes: verified chunks are not fetched again, and a peer that had no room a moment ago is not the first one asked.
+ * The fetcher as the puller uses it, with a note in the task of which paths it is about, and an eye on what the puller
+ * makes of the outcomes: verified chunks are not fetched again, and a peer that had no room a moment ago is not the
+ * first one asked.
  */
 final class WatchedFetcher implements Fetcher {
     /** For so long a peer that was busy or unreachable must not be preferred to one that never failed. */

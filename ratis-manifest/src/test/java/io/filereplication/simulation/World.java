@@ -153,8 +153,8 @@ final class World {
     }
 
     /**
-     * The copies that a put waits for. Half of the clusters have 0, a majority. The others have 1, so that the files are still to be pulled
-     * when they are registered.
+     * The copies that a put waits for. Half of the clusters have 0, a majority. The others have 1, so that the files
+     * are still to be pulled when they are registered.
      */
     int copies() {
         return copies;
@@ -177,8 +177,8 @@ final class World {
     }
 
     /**
-     * Waits for a moment at which a pull of {@code node} is in a state in which one is seldom found, so that what happens seldom
-     * meets those states, too. Not for longer than some seconds.
+     * Waits for a moment at which a pull of {@code node} is in a state in which one is seldom found, so that what
+     * happens seldom meets those states, too. Not for longer than some seconds.
      */
     void awaitRareMoment(SimulatedNode node) {
         PullProbe.State state = switch (faults.below(4)) {
@@ -189,12 +189,17 @@ final class World {
         kernel.awaitMoment(() -> node.hasPullIn(state), faults.between(0, LONGEST_AMBUSH_NANOS));
     }
 
-    /** Has the proposals that are on their way to the log. They arrive even if their node dies, but not if the log is lost. */
+    /**
+     * Has the proposals that are on their way to the log. They arrive even if their node dies, but not if the log is
+     * lost.
+     */
     SimulatedProcess leader() {
         return leader;
     }
 
-    /** The log is lost, with the proposals that were on their way to it. Another one begins. All processes have ended. */
+    /**
+     * The log is lost, with the proposals that were on their way to it. Another one begins. All processes have ended.
+     */
     void loseLog() {
         kernel.end(leader);
         leader = kernel.process("leader");
@@ -203,7 +208,10 @@ final class World {
         kernel.note("log lost", 0);
     }
 
-    /** Appends an entry that {@code proposer} has sent, and returns the leader's reply. {@code entry} is {@code bytes}, parsed. */
+    /**
+     * Appends an entry that {@code proposer} has sent, and returns the leader's reply. {@code entry} is {@code bytes},
+     * parsed.
+     */
     ByteString commit(Life proposer, LogEntryProto entry, ByteString bytes) {
         long round = log.leader().round();
         ByteString reply = log.append(bytes);
@@ -244,7 +252,10 @@ final class World {
                 .originNodeId();
     }
 
-    /** Returns the effect of the registration at {@code position} on the pulls of a node that applies it, or null if it is the first of its path. */
+    /**
+     * Returns the effect of the registration at {@code position} on the pulls of a node that applies it, or null if it
+     * is the first of its path.
+     */
     @Nullable
     FaultKind kindOf(FilePath path, int position) {
         if (log.changeAt(position - 1).entries().containsKey(path)) {

@@ -103,7 +103,9 @@ class DataStreamTransportTest {
         }
     }
 
-    /** With TLS, Ratis looks up the name of the peer on an event loop. A slow name service would stop all connections. */
+    /**
+     * With TLS, Ratis looks up the name of the peer on an event loop. A slow name service would stop all connections.
+     */
     @Test
     void anIpAddressIsItsOwnNameAndNoNameServiceIsAsked() throws Exception {
         server((request, stream) -> {

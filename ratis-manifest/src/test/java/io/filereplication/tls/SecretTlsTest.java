@@ -64,7 +64,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Ratis's servers and clients with TLS from the secret, with both providers. Their peers are plain TLS sockets, which never close by themselves. */
+/**
+ * Ratis's servers and clients with TLS from the secret, with both providers. Their peers are plain TLS sockets, which
+ * never close by themselves.
+ */
 class SecretTlsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();

@@ -47,9 +47,10 @@ import org.apache.ratis.statemachine.impl.SingleFileSnapshotInfo;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * One of three servers of an application that keeps a list of notes in its own Raft group, and has a file group beside it. {@code
- * write-stored-application.sh} runs this source with a released jar, so it may use only that release's API. {@link StoredDataTest} runs it
- * with the present build. Release 0.4.0 wrote the same directories with the plugin, and had no further group.
+ * One of three servers of an application that keeps a list of notes in its own Raft group, and has a file group beside
+ * it. {@code write-stored-application.sh} runs this source with a released jar, so it may use only that release's API.
+ * {@link StoredDataTest} runs it with the present build. Release 0.4.0 wrote the same directories with the plugin, and
+ * had no further group.
  */
 final class StoredApplication implements AutoCloseable {
     static final List<String> IDS = List.of("n1", "n2", "n3");

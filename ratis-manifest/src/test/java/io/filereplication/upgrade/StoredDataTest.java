@@ -46,8 +46,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Opens the directories of three nodes that a released build wrote and that lost their power. Every file is whole on every node,
- * deleted files and backups can be restored, an upload can be completed, and the group goes on.
+ * Opens the directories of three nodes that a released build wrote and that lost their power. Every file is whole on
+ * every node, deleted files and backups can be restored, an upload can be completed, and the group goes on.
  * {@code write-stored-data.sh} and {@code write-stored-application.sh} wrote them and say what they contain.
  */
 @EnabledOnOs(OS.LINUX) // 127.0.41.1 and GNU tar
@@ -82,8 +82,8 @@ class StoredDataTest {
     private ServerSocket reservation;
 
     /**
-     * Another build on this machine needs the same addresses. A listening socket excludes it, whichever user runs it, and ends with its
-     * process.
+     * Another build on this machine needs the same addresses. A listening socket excludes it, whichever user runs it,
+     * and ends with its process.
      */
     @BeforeEach
     void reserveTheStoredAddresses() {

@@ -45,7 +45,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Followed views of a real store and manifest. Everything runs on the test's thread, and the views have copies of the simulated files. */
+/**
+ * Followed views of a real store and manifest. Everything runs on the test's thread, and the views have copies of the
+ * simulated files.
+ */
 class IncrementalViewsTest {
     private static final Duration SETTLED = Duration.ofSeconds(5);
 

@@ -31,7 +31,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-/** Small changes share their steps, but neither their conditions nor their outcomes. No time passes unless a test says so. */
+/**
+ * Small changes share their steps, but neither their conditions nor their outcomes. No time passes unless a test says
+ * so.
+ */
 final class CombinerTest {
     private static final NodeId OTHER = NodeId.of("n2");
 

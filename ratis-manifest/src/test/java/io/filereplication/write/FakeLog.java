@@ -22,8 +22,8 @@ import org.apache.ratis.protocol.exceptions.StateMachineException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
- * A simulated Raft log with a leader. The test decides whether a proposal succeeds, fails or gets lost. This node's manifest applies
- * each entry at once, unless {@link #isBehind} is set.
+ * A simulated Raft log with a leader. The test decides whether a proposal succeeds, fails or gets lost. This node's
+ * manifest applies each entry at once, unless {@link #isBehind} is set.
  */
 public final class FakeLog implements Writer.Log {
     /** The fate of a proposal. */

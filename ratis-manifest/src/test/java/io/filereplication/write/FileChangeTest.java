@@ -421,7 +421,9 @@ final class FileChangeTest {
         assertThat(node.kept()).isEmpty();
     }
 
-    /** This node installs a snapshot that contains its change, but another node has already deleted one of the files. */
+    /**
+     * This node installs a snapshot that contains its change, but another node has already deleted one of the files.
+     */
     @Test
     void aChangeWhoseFilesWereOverwrittenBeforeThisNodeHeardOfItEnds() throws Exception {
         node.log.isBehind = true;

@@ -102,7 +102,9 @@ final class FileCopierTest {
                 .containsExactlyInAnyOrder("put false", "sync false", "copy true", "later true", "target true");
     }
 
-    /** The entry keeps its origin, so this node drops the bytes. It may learn of that entry only with its own change. */
+    /**
+     * The entry keeps its origin, so this node drops the bytes. It may learn of that entry only with its own change.
+     */
     @ParameterizedTest
     @CsvSource({"false, false", "false, true", "true, false", "true, true"})
     void aNodeThatWillDropTheFileIsNoCopy(boolean isBehind, boolean hasThird) throws Exception {

@@ -367,7 +367,9 @@ final class FileReplicationTest {
         assertThat(node.kept()).isEmpty();
     }
 
-    /** The process is killed after it sent the entry. The entry is committed before the next process opens its session. */
+    /**
+     * The process is killed after it sent the entry. The entry is committed before the next process opens its session.
+     */
     @Test
     void whatTheLogTakesFromAnEarlierProcessIsPublishedByTheNext() throws Exception {
         node.log.fates.add(Fate.DELAYED);
@@ -506,7 +508,10 @@ final class FileReplicationTest {
         assertThat(node.kept()).isEmpty();
     }
 
-    /** The file is registered again and deleted at the same time. Until the outcome is known, these bytes may be the only copy. */
+    /**
+     * The file is registered again and deleted at the same time. Until the outcome is known, these bytes may be the
+     * only copy.
+     */
     @Test
     void aFileWhoseRegistrationIsUnknownIsKeptHoweverItsPathFares() throws Exception {
         node.startPulling();
@@ -740,7 +745,9 @@ final class FileReplicationTest {
         assertThat(tree.done().join().failed()).isEqualTo(20);
     }
 
-    /** The hash of a large file takes minutes. Other puts need a worker between the answers of the holders and the log. */
+    /**
+     * The hash of a large file takes minutes. Other puts need a worker between the answers of the holders and the log.
+     */
     @Test
     void aTreeOfLargeFilesHoldsUpNoOtherChange() {
         CompletableFuture<FileEntry> hashed = new CompletableFuture<>();

@@ -36,7 +36,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** A caller gives up in each state of its change, and gets the entry that its own change has made. No change expires for ever. */
+/**
+ * A caller gives up in each state of its change, and gets the entry that its own change has made. No change expires for
+ * ever.
+ */
 final class LocalCommitTest {
     private static final NodeId OTHER = NodeId.of("n2");
     private static final FilePath A = FilePath.of("a");

@@ -34,8 +34,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /**
- * Random faults between a writer and its log. Each change takes effect once or not at all, and its caller gets the right answer. No
- * pending operations or timers remain.
+ * Random faults between a writer and its log. Each change takes effect once or not at all, and its caller gets the
+ * right answer. No pending operations or timers remain.
  */
 @Timeout(120)
 @Tag("slow")

@@ -41,13 +41,13 @@ import org.junit.jupiter.params.provider.EnumSource;
 /**
  * Explores random schedules of the real writer sessions and the real manifests, around a simulated log.
  *
- * <p>The log is correct: it keeps every committed entry, and every process applies the entries in order, at its own pace. A sent entry
- * may be committed at any later time, twice, or never. The log may also refuse an entry for good while an earlier copy of the entry is
- * still in transit. Processes crash and restart with an older snapshot or none. Some processes continue to run after their
- * replacement has started.
+ * <p>The log is correct: it keeps every committed entry, and every process applies the entries in order, at its own
+ * pace. A sent entry may be committed at any later time, twice, or never. The log may also refuse an entry for good
+ * while an earlier copy of the entry is still in transit. Processes crash and restart with an older snapshot or none.
+ * Some processes continue to run after their replacement has started.
  *
- * <p>The second node's disk holds the bytes of all files. The second node promises to keep bytes for the present round of its manifest.
- * It deletes the bytes after that round, unless they are registered.
+ * <p>The second node's disk holds the bytes of all files. The second node promises to keep bytes for the present round
+ * of its manifest. It deletes the bytes after that round, unless they are registered.
  */
 class WriterSessionModelTest {
     private static final int SCHEDULES = 2_000;
@@ -68,7 +68,10 @@ class WriterSessionModelTest {
         EPOCH("was replaced, and changed something"),
         /** Apply ignores entries that do not have the next sequence. */
         SEQUENCE("took effect twice"),
-        /** To withdraw an entry, a writer sends an empty entry with the same sequence and waits until one of the two is applied. */
+        /**
+         * To withdraw an entry, a writer sends an empty entry with the same sequence and waits until one of the two is
+         * applied.
+         */
         EMPTY("took effect after it was refused"),
         /** A node publishes and deletes nothing before its own opening is applied. */
         BARRIER("published an older state");
@@ -534,7 +537,10 @@ class WriterSessionModelTest {
             }
         }
 
-        /** Asks the second node to keep the bytes of {@code call}. Returns the round of its promise, or -1 if the node cannot answer now. */
+        /**
+         * Asks the second node to keep the bytes of {@code call}. Returns the round of its promise, or -1 if the node
+         * cannot answer now.
+         */
         private long promise(Call call) {
             NodeProcess holder = world.second.process;
             if (!call.isPut) {

@@ -15,11 +15,12 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The verified beginning of a partial file, which other members may fetch while the rest arrives. The bytes are not durable, and only the
- * last chunk is compared with the manifest, so an arrival is never shown to a reader and never counts as a copy.
+ * The verified beginning of a partial file, which other members may fetch while the rest arrives. The bytes are not
+ * durable, and only the last chunk is compared with the manifest, so an arrival is never shown to a reader and never
+ * counts as a copy.
  *
- * <p>Serving threads read the partial file, so the receiving worker never waits for them. If chunks were handed over in memory, a slow
- * reader would hold them.
+ * <p>Serving threads read the partial file, so the receiving worker never waits for them. If chunks were handed over in
+ * memory, a slow reader would hold them.
  *
  * <p>Thread-safe. The receiving worker writes, and serving threads read.
  */
@@ -54,8 +55,8 @@ public final class Arrival {
     }
 
     /**
-     * Records that the bytes of {@code hasher} are appended, and match the prefix digest of their sender. This also verifies the bytes that
-     * an earlier attempt has left.
+     * Records that the bytes of {@code hasher} are appended, and match the prefix digest of their sender. This also
+     * verifies the bytes that an earlier attempt has left.
      */
     public synchronized void verified(PrefixHasher hasher) {
         long position = hasher.position();
@@ -70,7 +71,10 @@ public final class Arrival {
         changed();
     }
 
-    /** Completes at the next change of this object. Get it before reading the state. Only for waiting, because callbacks would run on the receiver. */
+    /**
+     * Completes at the next change of this object. Get it before reading the state. Only for waiting, because callbacks
+     * would run on the receiver.
+     */
     public CompletableFuture<?> nextChange() {
         return Objects.requireNonNull(nextChange.get());
     }
@@ -153,7 +157,10 @@ public final class Arrival {
             return isDoubted || truncations != truncationsBefore || (isClosed && verifiedBytes < sizeBytes);
         }
 
-        /** The digest of the bytes before the chunk boundary {@code offset}; null if they are not verified, or if {@link #isBroken}. */
+        /**
+         * The digest of the bytes before the chunk boundary {@code offset}; null if they are not verified, or if
+         * {@link #isBroken}.
+         */
         public @Nullable Sha256 digestUpTo(long offset) {
             synchronized (Arrival.this) {
                 if (offset > verifiedBytes || isBroken()) {
@@ -163,7 +170,10 @@ public final class Arrival {
             }
         }
 
-        /** Like {@link Disk.Reader#read}. The write of a verified chunk may still be in flight, so the file can end early for a moment. */
+        /**
+         * Like {@link Disk.Reader#read}. The write of a verified chunk may still be in flight, so the file can end
+         * early for a moment.
+         */
         public int read(ByteBuffer target, long position) throws StorageException {
             return in.read(target, position);
         }

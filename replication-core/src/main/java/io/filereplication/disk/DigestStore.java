@@ -12,8 +12,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Stores the prefix digests of files, one digest file per content, named by its SHA-256. Files of at most one chunk need no
- * digest file.
+ * Stores the prefix digests of files, one digest file per content, named by its SHA-256. Files of at most one chunk
+ * need no digest file.
  *
  * <pre>
  *   0        magic "FRPREFIX"          8 bytes
@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  *  20 + 32n  CRC32C of all before      int
  * </pre>
  *
- * <p>Digest files are not fsynced. A damaged or outdated one is detected by its checksum or by the last digest, and is rebuilt.
+ * <p>Digest files are not fsynced. A damaged or outdated one is detected by its checksum or by the last digest, and is
+ * rebuilt.
  */
 public final class DigestStore {
     private static final long MAGIC = 0x4652505245464958L;

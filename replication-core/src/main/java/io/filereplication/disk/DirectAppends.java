@@ -19,15 +19,18 @@ import org.jspecify.annotations.Nullable;
 /**
  * Appends full chunks to a file with direct I/O, while the caller hashes the next chunk. Used by one thread at a time.
  *
- * <p>Direct I/O bypasses the page cache. That saves the receiver up to half of its CPU time, and a node that catches up does not push the
- * application's files out of the cache. The price is that the first reader reads the file from the disk. So puts and relays do not use this class,
- * because other members read their files at once.
+ * <p>Direct I/O bypasses the page cache. That saves the receiver up to half of its CPU time, and a node that catches up
+ * does not push the application's files out of the cache. The price is that the first reader reads the file from the
+ * disk. So puts and relays do not use this class, because other members read their files at once.
  *
- * <p>One write is in flight at a time, and chunks that arrive meanwhile are batched into the next write. A write starts only after the
- * previous one has succeeded, so the file never has a hole.
+ * <p>One write is in flight at a time, and chunks that arrive meanwhile are batched into the next write. A write starts
+ * only after the previous one has succeeded, so the file never has a hole.
  */
 final class DirectAppends {
-    /** By default, the first bytes of a file go through the page cache, so that a new file of a few MiB can be read back from memory. */
+    /**
+     * By default, the first bytes of a file go through the page cache, so that a new file of a few MiB can be read back
+     * from memory.
+     */
     static final long CACHED_BYTES = 4L << 20;
     /** Maximum number of files in this JVM that use direct I/O concurrently. Further files use the page cache. */
     static final int MAX_FILES = 4;
@@ -73,7 +76,9 @@ final class DirectAppends {
         return DIRECT != null && (fileSystemType.equals("ext4") || fileSystemType.equals("xfs"));
     }
 
-    /** Returns true if the write of {@code bytes} at {@code position} is a full chunk, which can bypass the page cache. */
+    /**
+     * Returns true if the write of {@code bytes} at {@code position} is a full chunk, which can bypass the page cache.
+     */
     static boolean isFor(long position, long bytes) {
         return position % CHUNK_BYTES == 0 && bytes == CHUNK_BYTES;
     }
@@ -171,7 +176,8 @@ final class DirectAppends {
     }
 
     /**
-     * Writes the remaining chunks and closes the file. An interrupt does not abort the call. Must be called exactly once.
+     * Writes the remaining chunks and closes the file. An interrupt does not abort the call. Must be called exactly
+     * once.
      *
      * @throws IOException if any chunk could not be written; see {@link #writtenLength()}
      */

@@ -11,11 +11,11 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An exclusive lock on a directory, such as a storage root. A file lock excludes other processes, and a static set excludes other users in
- * this process. The operating system releases the lock at the latest when the process ends.
+ * An exclusive lock on a directory, such as a storage root. A file lock excludes other processes, and a static set
+ * excludes other users in this process. The operating system releases the lock at the latest when the process ends.
  *
- * <p>The set is checked first. If a process closes any descriptor of a file, POSIX releases all its locks on that file. A second attempt to
- * open the lock file would therefore release the first lock.
+ * <p>The set is checked first. If a process closes any descriptor of a file, POSIX releases all its locks on that file.
+ * A second attempt to open the lock file would therefore release the first lock.
  */
 public final class DirectoryLock implements AutoCloseable {
     private static final Set<Object> LOCKED_HERE = ConcurrentHashMap.newKeySet();

@@ -10,38 +10,47 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The file system operations that the store needs, for one directory tree. {@link LocalDisk} is the real implementation. The tests have a
- * fake that loses everything that was not fsynced.
+ * The file system operations that the store needs, for one directory tree. {@link LocalDisk} is the real
+ * implementation. The tests have a fake that loses everything that was not fsynced.
  *
- * <p><b>Names</b> are relative to the root, with {@code /} between the segments. The root is {@code ""}. A symbolic link at the end of a
- * name is never followed.
+ * <p><b>Names</b> are relative to the root, with {@code /} between the segments. The root is {@code ""}. A symbolic
+ * link at the end of a name is never followed.
  *
- * <p><b>Durability:</b> only {@link #sync} protects against a power loss. To make bytes durable, sync the file. To make a name (a directory
- * entry) durable, sync its directory.
+ * <p><b>Durability:</b> only {@link #sync} protects against a power loss. To make bytes durable, sync the file. To make
+ * a name (a directory entry) durable, sync its directory.
  *
- * <p><b>Threads:</b> thread-safe. Every method does I/O. An interrupt aborts only reads and writes, with {@link
- * StorageException.Kind#INTERRUPTED}.
+ * <p><b>Threads:</b> thread-safe. Every method does I/O. An interrupt aborts only reads and writes, with
+ * {@link StorageException.Kind#INTERRUPTED}.
  */
 public interface Disk extends AutoCloseable {
-    /** Returns the attributes of the file, directory or other object with this name, like {@code lstat}, or null if there is none. */
+    /**
+     * Returns the attributes of the file, directory or other object with this name, like {@code lstat}, or null if
+     * there is none.
+     */
     @Nullable
     Seen stat(String name) throws StorageException;
 
-    /** Returns true if nothing has this name. Cheaper than {@link #stat}, but also returns true for all names if the disk was unmounted. */
+    /**
+     * Returns true if nothing has this name. Cheaper than {@link #stat}, but also returns true for all names if the
+     * disk was unmounted.
+     */
     default boolean isFree(String name) throws StorageException {
         return stat(name) == null;
     }
 
-    /** Returns false if no file has this name. Even cheaper than {@link #isFree}, but misses a dangling symbolic link. */
+    /**
+     * Returns false if no file has this name. Even cheaper than {@link #isFree}, but misses a dangling symbolic link.
+     */
     default boolean mayBeFile(String name) throws StorageException {
         return !isFree(name);
     }
 
     /**
-     * Checks that files can be created, replaced and deleted at this name. Has no lasting effect, so that a change of several files can be
-     * checked before it begins.
+     * Checks that files can be created, replaced and deleted at this name. Has no lasting effect, so that a change of
+     * several files can be checked before it begins.
      *
-     * @param writable the directories that have passed this check for the same change; the call adds the directory of {@code name}
+     * @param writable the directories that have passed this check for the same change; the call adds the directory of
+     *     {@code name}
      * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if only an operator can make this possible
      */
     default void requireChangeable(String name, Set<String> writable) throws StorageException {}
@@ -57,18 +66,21 @@ public interface Disk extends AutoCloseable {
     default void admitReaders(String name) throws StorageException {}
 
     /**
-     * Returns a function that gives equal results for <em>twins</em>, or null if this disk has none. Twins are names that the disk takes for
-     * the same, such as {@code A} and {@code a} on a Mac. The function may miss some, because each file system has its own tables.
+     * Returns a function that gives equal results for <em>twins</em>, or null if this disk has none. Twins are names
+     * that the disk takes for the same, such as {@code A} and {@code a} on a Mac. The function may miss some, because
+     * each file system has its own tables.
      */
     default @Nullable UnaryOperator<String> folding() {
         return null;
     }
 
     /**
-     * Finds the first segment of {@code name} that exists only under another spelling, and returns the stored name: {@code a/B} for
-     * {@code a/b/c}. Returns null if there is no such segment. If {@link #folding} misses the twin, the result has the requested spelling.
+     * Finds the first segment of {@code name} that exists only under another spelling, and returns the stored name:
+     * {@code a/B} for {@code a/b/c}. Returns null if there is no such segment. If {@link #folding} misses the twin, the
+     * result has the requested spelling.
      *
-     * @param listed a cache that maps each listed name, and its folded form, to the stored name. Clear it after a name is deleted
+     * @param listed a cache that maps each listed name, and its folded form, to the stored name. Clear it after a name
+     *     is deleted
      */
     default @Nullable String twinOf(String name, Map<String, String> listed) throws StorageException {
         UnaryOperator<String> fold = folding();
@@ -103,13 +115,15 @@ public interface Disk extends AutoCloseable {
     /**
      * Returns the names in a directory without their path, in no order. Empty if the directory does not exist.
      *
-     * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if this process may not read or enter the directory
+     * @throws StorageException with {@link StorageException.Kind#IN_THE_WAY} if this process may not read or enter the
+     *     directory
      */
     List<String> list(String directory) throws StorageException;
 
     /**
-     * Opens a file for reading, or returns null if there is none. The reader stays on the same inode if the file is later renamed or
-     * replaced. Its stamp is that of this inode, even if this disk gives the name to another file during the call.
+     * Opens a file for reading, or returns null if there is none. The reader stays on the same inode if the file is
+     * later renamed or replaced. Its stamp is that of this inode, even if this disk gives the name to another file
+     * during the call.
      */
     @Nullable
     Reader read(String name) throws StorageException;
@@ -120,8 +134,8 @@ public interface Disk extends AutoCloseable {
     /**
      * Creates the hard link {@code other}, which must not exist, to the file {@code name}.
      *
-     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file belongs to another user, or the file system has no
-     *     hard links
+     * @throws StorageException with {@link StorageException.Kind#NO_LINKS} if the file belongs to another user, or the
+     *     file system has no hard links
      */
     void link(String name, String other) throws StorageException;
 
@@ -129,7 +143,8 @@ public interface Disk extends AutoCloseable {
      * Adds hard links to a view, which is a directory outside the root. If that fails, the view is deleted.
      *
      * @param links for each relative path in the directory, the name of the file below the root
-     * @param created the directories that the view has, with "" for itself; empty for a new view. Gets those that this call creates
+     * @param created the directories that the view has, with "" for itself; empty for a new view. Gets those that this
+     *     call creates
      * @throws StorageException if a new view exists already, or the view is on another file system
      */
     default void show(Map<String, String> links, Path directory, Set<String> created) throws StorageException {
@@ -157,14 +172,14 @@ public interface Disk extends AutoCloseable {
     /**
      * Makes the bytes of a file, or the names in a directory, durable. An interrupt does not abort the call.
      *
-     * <p>After an error, delete the file. The operating system has then forgotten which bytes are missing on the disk: reads still return
-     * all bytes, and a second sync would wrongly succeed.
+     * <p>After an error, delete the file. The operating system has then forgotten which bytes are missing on the disk:
+     * reads still return all bytes, and a second sync would wrongly succeed.
      */
     void sync(String name) throws StorageException;
 
     /**
-     * Like {@link #sync}, but the modification time need not become durable ({@code fdatasync}). This saves a write to the file system's
-     * journal, unless the file has grown.
+     * Like {@link #sync}, but the modification time need not become durable ({@code fdatasync}). This saves a write to
+     * the file system's journal, unless the file has grown.
      */
     default void syncBytes(String name) throws StorageException {
         sync(name);
@@ -197,7 +212,10 @@ public interface Disk extends AutoCloseable {
         /** The attributes of the file when it was opened. */
         FileStamp stamp();
 
-        /** Reads up to {@code target.remaining()} bytes at {@code position}. Returns their number, or -1 at the end of the file. */
+        /**
+         * Reads up to {@code target.remaining()} bytes at {@code position}. Returns their number, or -1 at the end of
+         * the file.
+         */
         int read(ByteBuffer target, long position) throws StorageException;
 
         @Override
@@ -212,14 +230,18 @@ public interface Disk extends AutoCloseable {
         /** Like {@link Reader#read}. */
         int read(ByteBuffer target, long position) throws StorageException;
 
-        /** Writes all remaining bytes at {@code position}, which must not be above {@link #length()}. After an error, any part of them may be written. */
+        /**
+         * Writes all remaining bytes at {@code position}, which must not be above {@link #length()}. After an error,
+         * any part of them may be written.
+         */
         void write(ByteBuffer bytes, long position) throws StorageException;
 
         /**
-         * Like {@link #write} of each part at the end of the file. One write of a full chunk costs ext4 half as much as writes of its
-         * parts.
+         * Like {@link #write} of each part at the end of the file. One write of a full chunk costs ext4 half as much as
+         * writes of its parts.
          *
-         * <p>The write may still be in flight on return. If it then fails, a later call throws, and {@link #length()} decreases.
+         * <p>The write may still be in flight on return. If it then fails, a later call throws, and {@link #length()}
+         * decreases.
          */
         default void append(ByteBuffer... parts) throws StorageException {
             for (ByteBuffer part : parts) {
@@ -227,7 +249,10 @@ public interface Disk extends AutoCloseable {
             }
         }
 
-        /** A hint that nobody will read the file soon, so {@link #append} need not leave its first chunks in the page cache. */
+        /**
+         * A hint that nobody will read the file soon, so {@link #append} need not leave its first chunks in the page
+         * cache.
+         */
         default void bypassCache() {}
 
         /** A hint that another member reads the next bytes at once, so they should stay in the page cache. */

@@ -11,11 +11,11 @@ import java.nio.file.StandardOpenOption;
 import java.util.Objects;
 
 /**
- * Creates, replaces and renames files so that the change survives a power loss. For files that no {@link Disk} owns, such as those in
- * Ratis's directories. Tests replace {@link #sync} to simulate a power loss.
+ * Creates, replaces and renames files so that the change survives a power loss. For files that no {@link Disk} owns,
+ * such as those in Ratis's directories. Tests replace {@link #sync} to simulate a power loss.
  *
- * <p>Thread-safe for different files. Each method blocks, and an interrupt aborts it with an {@link IOException}. If a method throws, its
- * change may be visible without being durable.
+ * <p>Thread-safe for different files. Each method blocks, and an interrupt aborts it with an {@link IOException}. If a
+ * method throws, its change may be visible without being durable.
  */
 @FunctionalInterface
 public interface DurableFiles {
@@ -61,8 +61,8 @@ public interface DurableFiles {
     }
 
     /**
-     * Creates or replaces a file atomically: writes a temporary file, syncs it, renames it, and syncs the directory. After a crash, the
-     * file has its old or its new content, and the temporary file may remain.
+     * Creates or replaces a file atomically: writes a temporary file, syncs it, renames it, and syncs the directory.
+     * After a crash, the file has its old or its new content, and the temporary file may remain.
      *
      * @param suffix the temporary file has the name of {@code file} with this suffix
      */
@@ -82,7 +82,10 @@ public interface DurableFiles {
         }
     }
 
-    /** Renames a durable file or directory atomically, and replaces a file at {@code to}. Syncs the new directory, then the old one. */
+    /**
+     * Renames a durable file or directory atomically, and replaces a file at {@code to}. Syncs the new directory, then
+     * the old one.
+     */
     default void move(Path from, Path to) throws IOException {
         Files.move(from, to, StandardCopyOption.ATOMIC_MOVE);
         sync(directoryOf(to));

@@ -17,8 +17,8 @@ import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 
 /**
- * Hashes files. For a file that was modified within the last clock tick, first waits one tick, because a second modification in that tick
- * would leave the modification time unchanged.
+ * Hashes files. For a file that was modified within the last clock tick, first waits one tick, because a second
+ * modification in that tick would leave the modification time unchanged.
  */
 public record FileHasher(Scheduler scheduler, InstantSource clock) {
     /** Resolution of modification times. Two changes within this time may get the same timestamp. */
@@ -32,7 +32,9 @@ public record FileHasher(Scheduler scheduler, InstantSource clock) {
         void read(int bytes) throws IOException, E;
     }
 
-    /** Returns the SHA-256 of the rest of {@code in}, for a file that no {@link Disk} owns. Overwrites {@code buffer}. */
+    /**
+     * Returns the SHA-256 of the rest of {@code in}, for a file that no {@link Disk} owns. Overwrites {@code buffer}.
+     */
     public static <E extends Exception> Sha256 sha256(InputStream in, byte[] buffer, Progress<E> progress)
             throws IOException, E {
         MessageDigest digest = Sha256.newDigest();
@@ -56,7 +58,10 @@ public record FileHasher(Scheduler scheduler, InstantSource clock) {
         void write(ByteBuffer piece) throws StorageException, E;
     }
 
-    /** Passes a file to {@code digest} and {@code out} in pieces, up to its end or {@code maxBytes}. Overwrites {@code buffer}. */
+    /**
+     * Passes a file to {@code digest} and {@code out} in pieces, up to its end or {@code maxBytes}. Overwrites
+     * {@code buffer}.
+     */
     public static <E extends Exception> void read(
             Input<E> in, long maxBytes, ByteBuffer buffer, Consumer<ByteBuffer> digest, Output<E> out)
             throws StorageException, E {
@@ -70,7 +75,10 @@ public record FileHasher(Scheduler scheduler, InstantSource clock) {
         }
     }
 
-    /** Returns {@code in} as an input that ends the hashing when the thread is interrupted. {@code name} is used in errors. */
+    /**
+     * Returns {@code in} as an input that ends the hashing when the thread is interrupted. {@code name} is used in
+     * errors.
+     */
     public static Input<InterruptedException> interruptible(String name, Input<RuntimeException> in) {
         return (target, position) -> {
             try {
@@ -90,7 +98,10 @@ public record FileHasher(Scheduler scheduler, InstantSource clock) {
     /** The digests of a file, and its attributes when it was hashed. */
     public record Hashed(FileStamp stamp, PrefixDigests digests) {}
 
-    /** Reads and hashes the whole file, at most {@code bytesPerSecond}; 0 means no limit. {@code name} is used in errors. */
+    /**
+     * Reads and hashes the whole file, at most {@code bytesPerSecond}; 0 means no limit. {@code name} is used in
+     * errors.
+     */
     public Hashed hash(String name, Disk.Reader in, long bytesPerSecond) throws StorageException, InterruptedException {
         return hash(name, in, bytesPerSecond, bytes -> {});
     }

@@ -9,16 +9,21 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Device and inode number of a file. The inode number lacks its highest bit, which some file systems use, because the journal keeps a flag there.
+ * Device and inode number of a file. The inode number lacks its highest bit, which some file systems use, because the
+ * journal keeps a flag there.
  *
- * <p>Java reads both numbers with one lstat but offers them only as an opaque key. Reading them by name needs a second, slow
- * lstat. This class therefore parses the text of the key, and reads the numbers by name only if the text has an unknown format.
+ * <p>Java reads both numbers with one lstat but offers them only as an opaque key. Reading them by name needs a second,
+ * slow lstat. This class therefore parses the text of the key, and reads the numbers by name only if the text has an
+ * unknown format.
  */
 record FileIdentity(long device, long inode) {
     private static final String DEVICE = "(dev=";
     private static final String INODE = ",ino=";
 
-    /** Returns the identity of the file at {@code path}, whose attributes are {@code seen}. Does not follow a symbolic link at the end. */
+    /**
+     * Returns the identity of the file at {@code path}, whose attributes are {@code seen}. Does not follow a symbolic
+     * link at the end.
+     */
     static FileIdentity of(Path path, BasicFileAttributes seen) throws IOException {
         FileIdentity identity = parse(String.valueOf(seen.fileKey()));
         return identity != null ? identity : byName(path);

@@ -48,11 +48,13 @@ import org.jspecify.annotations.Nullable;
 /**
  * The {@link Disk} implementation for a directory on a Unix file system.
  *
- * <p>A lock protects the root from a second process. If the disk is unmounted, all calls fail instead of reporting missing files or writing
- * to the wrong disk.
+ * <p>A lock protects the root from a second process. If the disk is unmounted, all calls fail instead of reporting
+ * missing files or writing to the wrong disk.
  */
 public final class LocalDisk implements Disk {
-    /** In a directory with this mode bit, only the owner of a file or of the directory may replace or delete the file. */
+    /**
+     * In a directory with this mode bit, only the owner of a file or of the directory may replace or delete the file.
+     */
     private static final int STICKY = 01000;
 
     private static final String LOCK = Names.OWN + "/lock";
@@ -64,7 +66,10 @@ public final class LocalDisk implements Disk {
     /** A failed write counts as "disk full" if the free space is below this margin plus the size of the write. */
     private static final long FULL_MARGIN_BYTES = 1 << 20;
 
-    /** Up to this file size, a sync may be interrupted, and the file is then written again. Larger files are synced through a separate channel. */
+    /**
+     * Up to this file size, a sync may be interrupted, and the file is then written again. Larger files are synced
+     * through a separate channel.
+     */
     private static final long INTERRUPTIBLE_BYTES = 1 << 20;
 
     /** The store's own directory contains unpublished files, so only the owner has access. */
@@ -108,14 +113,17 @@ public final class LocalDisk implements Disk {
     /**
      * Opens the storage root {@code directory}. Creates it if it does not exist.
      *
-     * @throws StorageException if the root is not usable: another process uses it ({@link StorageException.Kind#BUSY}), the longest path would not fit, file names
-     *     are not UTF-8, or the file system changes them
+     * @throws StorageException if the root is not usable: another process uses it ({@link StorageException.Kind#BUSY}),
+     *     the longest path would not fit, file names are not UTF-8, or the file system changes them
      */
     public static LocalDisk open(Path directory) throws StorageException {
         return open(directory, ReadAccess.UMASK, warning -> {});
     }
 
-    /** Like {@link #open(Path)}. {@code readers} may read each file that gets a path; {@code warnings} hears of the first failure to admit them, and of {@link #folding}. */
+    /**
+     * Like {@link #open(Path)}. {@code readers} may read each file that gets a path; {@code warnings} hears of the
+     * first failure to admit them, and of {@link #folding}.
+     */
     public static LocalDisk open(Path directory, ReadAccess readers, Consumer<String> warnings)
             throws StorageException {
         DirectoryLock lock = null;
@@ -186,7 +194,10 @@ public final class LocalDisk implements Disk {
         }
     }
 
-    /** Includes a name below a file. Judges by the failure alone, because a switch may have changed the names again since. */
+    /**
+     * Includes a name below a file. Judges by the failure alone, because a switch may have changed the names again
+     * since.
+     */
     private boolean isMissing(IOException failure) {
         return failure instanceof NoSuchFileException || reason(failure).equals(notDirectory);
     }
@@ -202,8 +213,9 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Renames the name to itself. In POSIX, that has no effect but fails if nothing has the name. Unlike reading the attributes, it throws
-     * no exception then, which would take five times as long. Unlike {@link Files#exists}, it sees a dangling symbolic link.
+     * Renames the name to itself. In POSIX, that has no effect but fails if nothing has the name. Unlike reading the
+     * attributes, it throws no exception then, which would take five times as long. Unlike {@link Files#exists}, it
+     * sees a dangling symbolic link.
      */
     @Override
     public boolean isFree(String name) {
@@ -258,7 +270,10 @@ public final class LocalDisk implements Disk {
         }
     }
 
-    /** Returns false for a directory that a switch has just pruned, or replaced by a file. {@link Files#isExecutable} cannot tell that from a denial. */
+    /**
+     * Returns false for a directory that a switch has just pruned, or replaced by a file. {@link Files#isExecutable}
+     * cannot tell that from a denial.
+     */
     private boolean deniesAccess(String directory, AccessMode... modes) {
         try {
             // With the dot, a file fails as "not a directory" and not for its mode.
@@ -324,7 +339,10 @@ public final class LocalDisk implements Disk {
         }
     }
 
-    /** Lets the readers read the files that were published before they were admitted. Stats each file, and ends when the disk is closed. */
+    /**
+     * Lets the readers read the files that were published before they were admitted. Stats each file, and ends when the
+     * disk is closed.
+     */
     public void admitReadersToAll() {
         if (readers == ReadAccess.UMASK) {
             return;
@@ -378,7 +396,10 @@ public final class LocalDisk implements Disk {
         return !name.equals(Names.OWN) && !name.startsWith(Names.OWN + "/");
     }
 
-    /** Creates and deletes a file with this name in the store's own directory, because only the file system knows its rules. */
+    /**
+     * Creates and deletes a file with this name in the store's own directory, because only the file system knows its
+     * rules.
+     */
     private void tryName(String segment) throws StorageException {
         Path trial = place(Names.DIGESTS).resolve(segment);
         try {
@@ -402,7 +423,9 @@ public final class LocalDisk implements Disk {
                 kind, new FileStamp(seen.size(), seen.lastModifiedTime().to(TimeUnit.NANOSECONDS), found.inode()));
     }
 
-    /** Returns null for a missing file. Throws if the disk was unmounted, because all files would seem to be missing. */
+    /**
+     * Returns null for a missing file. Throws if the disk was unmounted, because all files would seem to be missing.
+     */
     private @Nullable Seen nothing() throws StorageException {
         requireRoot();
         return null;
@@ -471,8 +494,9 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Java cannot stat an open file, so the stamp comes from the name. If the name has got a file meanwhile, the stamp may belong to other bytes,
-     * even if it is the same as before: a path gets its old inode back when a content returns. The file is then opened again, under the lock.
+     * Java cannot stat an open file, so the stamp comes from the name. If the name has got a file meanwhile, the stamp
+     * may belong to other bytes, even if it is the same as before: a path gets its old inode back when a content
+     * returns. The file is then opened again, under the lock.
      */
     @Override
     public @Nullable Reader read(String name) throws StorageException {
@@ -635,8 +659,8 @@ public final class LocalDisk implements Disk {
     }
 
     /**
-     * Only the exception's message reveals exhausted inodes and quotas. The message depends on the locale, so the free space is checked
-     * too.
+     * Only the exception's message reveals exhausted inodes and quotas. The message depends on the locale, so the free
+     * space is checked too.
      */
     private boolean isFull(long bytesNeeded, IOException failure) {
         String reason = reason(failure);
@@ -891,7 +915,10 @@ public final class LocalDisk implements Disk {
             }
         }
 
-        /** Waits until all appended chunks are written. If a write has failed, resets the length to the offset of that write. */
+        /**
+         * Waits until all appended chunks are written. If a write has failed, resets the length to the offset of that
+         * write.
+         */
         private void endDirect() throws StorageException {
             DirectAppends ending = direct;
             direct = null;

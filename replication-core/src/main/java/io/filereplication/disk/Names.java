@@ -18,7 +18,10 @@ public final class Names {
     public static final String DIGESTS = OWN + "/digests";
     /** Prefix of the registered files that stand for the buckets and folders of S3. */
     public static final String S3_MARKERS = ".s3-markers/";
-    /** Prefix of a kept file that another program wrote. Such a file was in the way of a registered one, and is never deleted. */
+    /**
+     * Prefix of a kept file that another program wrote. Such a file was in the way of a registered one, and is never
+     * deleted.
+     */
     public static final String FOREIGN = "foreign-";
 
     private static final int PATH_DIGITS = 16;
@@ -30,8 +33,8 @@ public final class Names {
     private static final Pattern IN_DIGESTS = Pattern.compile("[0-9a-f]{64}");
 
     /**
-     * Cache of recent names, because each step between the queue and the switch computes the same name. Needs no lock: the elements are
-     * immutable, and an evicted one is recomputed.
+     * Cache of recent names, because each step between the queue and the switch computes the same name. Needs no lock:
+     * the elements are immutable, and an evicted one is recomputed.
      */
     private static final @Nullable Named[] RECENT = new Named[4_096];
 
@@ -40,8 +43,9 @@ public final class Names {
     private Names() {}
 
     /**
-     * The name of a content of {@code path} in {@code kept/} and {@code partial/}. Includes a hash of the path, so that two
-     * paths never share a file, even with equal contents. Otherwise the first path would take the file, and the second would get none.
+     * The name of a content of {@code path} in {@code kept/} and {@code partial/}. Includes a hash of the path, so that
+     * two paths never share a file, even with equal contents. Otherwise the first path would take the file, and the
+     * second would get none.
      */
     public static String of(FilePath path, Sha256 sha256) {
         int slot = Math.floorMod(path.hashCode() ^ sha256.hashCode(), RECENT.length);
@@ -61,8 +65,8 @@ public final class Names {
     }
 
     /**
-     * Returns true if {@code name} matches the names that the store creates in {@code directory}. The store ignores other files, such as
-     * copies that an operator made.
+     * Returns true if {@code name} matches the names that the store creates in {@code directory}. The store ignores
+     * other files, such as copies that an operator made.
      */
     public static boolean isOwn(String directory, String name) {
         Pattern own = switch (directory) {

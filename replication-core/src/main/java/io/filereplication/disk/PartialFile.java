@@ -9,15 +9,15 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A registered file that is being received. The file name contains the digest, so that two contents never mix. The bytes
- * survive {@link #close()} and a restart. Used by one thread at a time.
+ * A registered file that is being received. The file name contains the digest, so that two contents never mix. The
+ * bytes survive {@link #close()} and a restart. Used by one thread at a time.
  */
 public interface PartialFile extends AutoCloseable {
     FileEntry entry();
 
     /**
-     * The digests if the complete file is already here, for example because it was put on this node. No other call is needed then.
-     * Otherwise null.
+     * The digests if the complete file is already here, for example because it was put on this node. No other call is
+     * needed then. Otherwise null.
      */
     @Nullable
     PrefixDigests digests();
@@ -26,8 +26,9 @@ public interface PartialFile extends AutoCloseable {
     long length();
 
     /**
-     * Reads up to {@code target.remaining()} bytes at {@code position}. Returns their number, or -1 at the end. Bytes that an earlier
-     * attempt left must be read before the file is kept: if an fsync of them may have failed, the read rewrites them.
+     * Reads up to {@code target.remaining()} bytes at {@code position}. Returns their number, or -1 at the end. Bytes
+     * that an earlier attempt left must be read before the file is kept: if an fsync of them may have failed, the read
+     * rewrites them.
      */
     int read(ByteBuffer target, long position) throws StorageException;
 
@@ -58,7 +59,10 @@ public interface PartialFile extends AutoCloseable {
     /** Shortens the file to {@code length} bytes, at most {@link #length()}. */
     void truncate(long length) throws StorageException;
 
-    /** Throws an {@link IllegalArgumentException} unless the file has its full length, and {@code found} are the digests of its entry. */
+    /**
+     * Throws an {@link IllegalArgumentException} unless the file has its full length, and {@code found} are the digests
+     * of its entry.
+     */
     default void requireComplete(PrefixDigests found) {
         if (!entry().hasContent(found.whole(), found.sizeBytes()) || length() != found.sizeBytes()) {
             throw new IllegalArgumentException(

@@ -12,8 +12,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes received files to {@code partial/}. Names are relative to that directory. The caller ensures that a name is not open twice, and is
- * not collected while it is open.
+ * Writes received files to {@code partial/}. Names are relative to that directory. The caller ensures that a name is
+ * not open twice, and is not collected while it is open.
  *
  * <p>Thread-safe.
  *
@@ -31,7 +31,8 @@ public record PartialFiles(Disk disk, Writeback writeback, Consumer<StorageExcep
     /**
      * Opens or creates a file. Empties a file that is longer than its entry.
      *
-     * @param space the reservation for the missing bytes. It is released when the file is closed, or if this method throws
+     * @param space the reservation for the missing bytes. It is released when the file is closed, or if this method
+     *     throws
      * @param onClose the last step of closing the file. Does not run if this method throws
      */
     public Open open(FileEntry entry, String name, Reservation space, Runnable onClose) throws StorageException {
@@ -144,8 +145,8 @@ public record PartialFiles(Disk disk, Writeback writeback, Consumer<StorageExcep
         }
 
         /**
-         * Makes the complete file durable. If the fsync fails, {@link Writeback} deletes the bytes. Only {@link #commit} or {@link #close}
-         * may follow.
+         * Makes the complete file durable. If the fsync fails, {@link Writeback} deletes the bytes. Only
+         * {@link #commit} or {@link #close} may follow.
          */
         public FileStamp sync() throws StorageException {
             if (durable == null) {
@@ -157,7 +158,8 @@ public record PartialFiles(Disk disk, Writeback writeback, Consumer<StorageExcep
         }
 
         /**
-         * Makes the complete file durable, unless {@link #sync} has, and hands it to {@code destination}. Only {@link #close} may follow.
+         * Makes the complete file durable, unless {@link #sync} has, and hands it to {@code destination}. Only
+         * {@link #close} may follow.
          *
          * @param found the digests that were computed from the file's bytes
          */

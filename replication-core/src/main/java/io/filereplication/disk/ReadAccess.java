@@ -8,8 +8,8 @@ import java.nio.file.Path;
 import java.util.Map;
 
 /**
- * The read permissions that published files and their directories get in addition to those of the umask. Permissions are only added, so
- * setgid bits and ACLs stay.
+ * The read permissions that published files and their directories get in addition to those of the umask. Permissions
+ * are only added, so setgid bits and ACLs stay.
  */
 public enum ReadAccess {
     /** Adds nothing. */
@@ -45,7 +45,9 @@ public enum ReadAccess {
         }
     }
 
-    /** Returns false if the file's group differs from the root's, and this process is not a member of the root's group. */
+    /**
+     * Returns false if the file's group differs from the root's, and this process is not a member of the root's group.
+     */
     private static boolean takesGroupOf(Path root, Path path, Map<String, Object> seen) throws IOException {
         Object group = Files.getAttribute(root, "unix:gid");
         try {

@@ -41,7 +41,9 @@ final class RootChecks {
         }
     }
 
-    /** Checks that Java encodes file names in UTF-8. {@code encoding} is the system property {@code sun.jnu.encoding}. */
+    /**
+     * Checks that Java encodes file names in UTF-8. {@code encoding} is the system property {@code sun.jnu.encoding}.
+     */
     static void nameEncoding(@Nullable String encoding) throws StorageException {
         if (encoding == null || !Charset.forName(encoding).equals(StandardCharsets.UTF_8)) {
             throw new StorageException("File names are encoded as " + encoding
@@ -49,7 +51,10 @@ final class RootChecks {
         }
     }
 
-    /** Checks that the file system keeps names unchanged and allows 255 bytes in a name. Returns {@link Disk#folding}, and warns if the disk has twins. */
+    /**
+     * Checks that the file system keeps names unchanged and allows 255 bytes in a name. Returns {@link Disk#folding},
+     * and warns if the disk has twins.
+     */
     static @Nullable UnaryOperator<String> names(Path directory, Consumer<String> warnings) throws StorageException {
         // Only ASCII, because ZFS counts the length of the normalized name.
         var unused = probe(directory, "x".repeat(FilePath.MAX_SEGMENT_BYTES), "y");

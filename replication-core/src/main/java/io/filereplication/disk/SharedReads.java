@@ -19,9 +19,9 @@ import java.util.concurrent.TimeUnit;
 /**
  * A file that many threads may read. An interrupt fails only the reads of the interrupted thread.
  *
- * <p>An interrupt would close a {@link java.nio.channels.FileChannel} for all threads, and the file may have no name
- * by which to open it again. An asynchronous channel ignores interrupts. Here it reads on the calling thread, so a
- * read needs no thread switch.
+ * <p>An interrupt would close a {@link java.nio.channels.FileChannel} for all threads, and the file may have no name by
+ * which to open it again. An asynchronous channel ignores interrupts. Here it reads on the calling thread, so a read
+ * needs no thread switch.
  */
 final class SharedReads implements Closeable {
     private static final Set<OpenOption> READING = Set.of(StandardOpenOption.READ, LinkOption.NOFOLLOW_LINKS);

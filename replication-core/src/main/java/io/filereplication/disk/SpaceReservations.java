@@ -5,8 +5,8 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reserves disk space before a file is written, so that a minimum of free space remains. Reserved bytes count as used. Thread-safe. The
- * free space is queried outside the lock.
+ * Reserves disk space before a file is written, so that a minimum of free space remains. Reserved bytes count as used.
+ * Thread-safe. The free space is queried outside the lock.
  */
 public final class SpaceReservations {
     /** Upper bound of the space that must stay free, in bytes. */
@@ -152,7 +152,10 @@ public final class SpaceReservations {
             return this;
         }
 
-        /** Creates the file, which takes an inode. Java cannot count the free inodes, so only a failure shows that none is left. */
+        /**
+         * Creates the file, which takes an inode. Java cannot count the free inodes, so only a failure shows that none
+         * is left.
+         */
         public Disk.Writer create(Attempt<Disk.Writer> creation) throws StorageException {
             return reclaimer == null ? creation.run() : reclaimer.withSpace(0, creation);
         }

@@ -45,8 +45,8 @@ public final class Trees {
     }
 
     /**
-     * Creates the directories above {@code name} in a new tree, except those in {@code created}, and returns the place of the file. Fails if
-     * one exists, because it is then the {@linkplain Disk#folding twin} of another.
+     * Creates the directories above {@code name} in a new tree, except those in {@code created}, and returns the place
+     * of the file. Fails if one exists, because it is then the {@linkplain Disk#folding twin} of another.
      */
     public static Path createParents(Path tree, String name, Set<String> created) throws IOException {
         String directory = Names.directoryOf(name);
@@ -71,7 +71,10 @@ public final class Trees {
         }
     }
 
-    /** Deletes an old view. A failure must not stop newer views, so it is only a warning, unless {@code reported} has the view already. */
+    /**
+     * Deletes an old view. A failure must not stop newer views, so it is only a warning, unless {@code reported} has
+     * the view already.
+     */
     public static void deleteOldView(Path view, Set<Path> reported, Consumer<String> warnings) {
         try {
             delete(view);

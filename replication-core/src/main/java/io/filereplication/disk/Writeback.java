@@ -10,11 +10,12 @@ import java.util.concurrent.locks.Lock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Opens new files for writing, and fsyncs a large file in the background while it grows, so that the final fsync is short. Thread-safe.
+ * Opens new files for writing, and fsyncs a large file in the background while it grows, so that the final fsync is
+ * short. Thread-safe.
  *
- * <p>After a failed fsync, the disk lacks bytes that can still be read, and no later fsync reports that. One failure therefore invalidates
- * the file: further writes fail, and the file is deleted when it is closed. If the process exits before that, the next process rewrites the
- * bytes that it reads.
+ * <p>After a failed fsync, the disk lacks bytes that can still be read, and no later fsync reports that. One failure
+ * therefore invalidates the file: further writes fail, and the file is deleted when it is closed. If the process exits
+ * before that, the next process rewrites the bytes that it reads.
  */
 public final class Writeback {
     /** A file is synced each time after this number of bytes. */
@@ -25,7 +26,10 @@ public final class Writeback {
     private final long syncBytes;
     /** Files whose last fsync may have failed: those of an earlier process, and those that could not be deleted. */
     private final Set<String> doubted = ConcurrentHashMap.newKeySet();
-    /** True while any file is synced in the background. Other files try again at their next write, so one thread is enough. */
+    /**
+     * True while any file is synced in the background. Other files try again at their next write, so one thread is
+     * enough.
+     */
     private final AtomicBoolean isBusy = new AtomicBoolean();
 
     public Writeback(Disk disk, Scheduler scheduler) throws StorageException {

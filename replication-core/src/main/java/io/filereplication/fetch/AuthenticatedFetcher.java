@@ -32,8 +32,8 @@ import org.slf4j.LoggerFactory;
  * sessions. Every message of a peer is authenticated before it has an effect, and every chunk is verified before it is
  * appended. Records the behaviour of each peer in {@link PeerHealth}.
  *
- * <p>After {@link FetchException.Kind#CHECKSUM_MISMATCH} or {@link FetchOutcome.NotStored}, do not use the item's hasher any more. It may
- * have hashed bytes that were not appended.
+ * <p>After {@link FetchException.Kind#CHECKSUM_MISMATCH} or {@link FetchOutcome.NotStored}, do not use the item's
+ * hasher any more. It may have hashed bytes that were not appended.
  */
 public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuorum.Peers, SnapshotPeers {
     private static final Logger LOG = LoggerFactory.getLogger(AuthenticatedFetcher.class);
@@ -123,7 +123,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         return outcomes;
     }
 
-    /** Fetches one file from all peers of {@code stripes}. If no other peer is left, {@code peer} alone sends the rest afterwards. */
+    /**
+     * Fetches one file from all peers of {@code stripes}. If no other peer is left, {@code peer} alone sends the rest
+     * afterwards.
+     */
     private void fetchStriped(NodeId peer, List<FileReception> file, Stripes stripes, CancellableWait waiting)
             throws FetchException, InterruptedException {
         boolean isWide = hasWideWindow.compareAndSet(false, true);
@@ -145,7 +148,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         updateHealth(peer, false, List.of(reason));
     }
 
-    /** Updates the health of the peer from its failures. Failures of this node's disk and cancellations say nothing about the peer. */
+    /**
+     * Updates the health of the peer from its failures. Failures of this node's disk and cancellations say nothing
+     * about the peer.
+     */
     private void updateHealth(NodeId peer, boolean responded, List<FetchException> failures) {
         FetchException failedAuthentication = null;
         FetchException failed = null;
@@ -210,7 +216,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         }
     }
 
-    /** Reads a response without using its bytes. Returns false if it is a rejection, falls silent, or is not complete within the progress timeout. */
+    /**
+     * Reads a response without using its bytes. Returns false if it is a rejection, falls silent, or is not complete
+     * within the progress timeout.
+     */
     private boolean discardResponse(NodeId peer, Exchange exchange, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
         long until = waiting.nanoTime() + config.progressTimeout().toNanos();
@@ -267,7 +276,10 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         return FetchFailures.rejected(peer, what, reply instanceof ResponseMessage.AllRejected all ? all.code() : null);
     }
 
-    /** Sends a request whose response is a single message. Records an unreachable peer in {@link PeerHealth} and the log. */
+    /**
+     * Sends a request whose response is a single message. Records an unreachable peer in {@link PeerHealth} and the
+     * log.
+     */
     private ResponseMessage callAndRecordFailure(
             NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory)
             throws FetchException, InterruptedException {

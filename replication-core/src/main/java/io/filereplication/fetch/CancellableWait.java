@@ -86,7 +86,10 @@ final class CancellableWait {
         check();
     }
 
-    /** Waits until the bandwidth limit allows these bytes. They were already received, so they are charged even if the wait is interrupted. */
+    /**
+     * Waits until the bandwidth limit allows these bytes. They were already received, so they are charged even if the
+     * wait is interrupted.
+     */
     void forBandwidth(BandwidthLimits<NodeId> incoming, NodeId peer, int bytes)
             throws FetchException, InterruptedException {
         try {

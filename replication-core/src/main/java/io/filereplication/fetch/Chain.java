@@ -17,9 +17,9 @@ import java.util.stream.LongStream;
 /**
  * The order in which a new file passes through the members, so that its origin sends it only once.
  *
- * <p>Each member relays the file while it arrives. The chain begins at the origin. The voters follow site by site, the origin's
- * site first, and then the listeners, each in the circular order of their ids. A member waits only for members before it, and stops waiting when
- * its order changes. So members that use the same order never wait in a circle.
+ * <p>Each member relays the file while it arrives. The chain begins at the origin. The voters follow site by site, the
+ * origin's site first, and then the listeners, each in the circular order of their ids. A member waits only for members
+ * before it, and stops waiting when its order changes. So members that use the same order never wait in a circle.
  *
  * <pre>
  *   n3 puts a file:   n3 -> n4 -> n5 -> n1 -> n2 -> listeners
@@ -27,8 +27,8 @@ import java.util.stream.LongStream;
  *                            +--> n5
  * </pre>
  *
- * <p>Small files take the chain in batches. Those of a hold request come from their origin up to {@link #DIRECT_BYTES}. Up
- * to {@link #BATCH_BYTES}, the {@link HoldRouter} decides.
+ * <p>Small files take the chain in batches. Those of a hold request come from their origin up to {@link #DIRECT_BYTES}.
+ * Up to {@link #BATCH_BYTES}, the {@link HoldRouter} decides.
  *
  * <p>A relay that fails is passed over at once, and a slow one when it has lost one of the {@link Races}.
  *
@@ -56,7 +56,10 @@ public final class Chain {
     private static final long BATCH_WINDOW_NANOS = 2 * SECOND;
     /** Files up to this size do not count towards a batch, because the CPU limits their transfer, not the network. */
     static final long TINY_BYTES = 8 << 10;
-    /** Small files are collected in one fetch until they have this many bytes. A larger fetch would take longer over each hop. */
+    /**
+     * Small files are collected in one fetch until they have this many bytes. A larger fetch would take longer over
+     * each hop.
+     */
     public static final long BATCH_BYTES = 2 * CHUNK;
     /** A writer combines puts up to this size, so that two such batches fit into one fetch. */
     public static final long COMBINED_BYTES = BATCH_BYTES / 2;
@@ -91,7 +94,10 @@ public final class Chain {
     private final class Link {
         /** When the peer last sent bytes of a relayed file. */
         long sentNanos = ticker.nanoTime();
-        /** How long the peer gets to begin a file, after it last sent bytes. On a slow link, a busy relay is silent for seconds. */
+        /**
+         * How long the peer gets to begin a file, after it last sent bytes. On a slow link, a busy relay is silent for
+         * seconds.
+         */
         final SilenceLimit grace = new SilenceLimit(GRACE, MAX_GRACE);
 
         boolean hadBatch;
@@ -157,7 +163,10 @@ public final class Chain {
         }
     }
 
-    /** Returns true if a new file comes along the chain. Pass all files of a job to {@link #pulls} first, so that they take the same way. */
+    /**
+     * Returns true if a new file comes along the chain. Pass all files of a job to {@link #pulls} first, so that they
+     * take the same way.
+     */
     public synchronized boolean isRelayed(FileEntry entry, long queuedNanos) {
         Link link = links.of(entry.originNodeId());
         return isRelayed(entry.sizeBytes()) || (link.hadBatch && queuedNanos - link.batchUntil < 0);
@@ -192,7 +201,9 @@ public final class Chain {
         return own != null && !own.equals(siteOf.getOrDefault(peer.value(), own));
     }
 
-    /** Returns true if {@code peer} comes after this node in the chain of {@code origin}, and so may wait for this node. */
+    /**
+     * Returns true if {@code peer} comes after this node in the chain of {@code origin}, and so may wait for this node.
+     */
     public boolean feeds(NodeId peer, NodeId origin) {
         return orderFrom(origin).compare(self, peer) < 0;
     }
@@ -241,7 +252,9 @@ public final class Chain {
         return !origin.equals(self) && membership.members().contains(origin) && health.isWellFor(origin, entry.path());
     }
 
-    /** Records that {@code source} has just sent bytes of a relayed file, in a fetch that began at {@code begunNanos}. */
+    /**
+     * Records that {@code source} has just sent bytes of a relayed file, in a fetch that began at {@code begunNanos}.
+     */
     synchronized void sent(NodeId source, long begunNanos) {
         Link link = links.of(source);
         long now = ticker.nanoTime();

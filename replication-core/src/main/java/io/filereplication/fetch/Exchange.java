@@ -44,8 +44,8 @@ final class Exchange implements AutoCloseable {
     }
 
     /**
-     * Returns the next message, or null if none arrives within {@code nanos}. The bytes of a frame stay in the transport's buffers, and are
-     * valid until the next call.
+     * Returns the next message, or null if none arrives within {@code nanos}. The bytes of a frame stay in the
+     * transport's buffers, and are valid until the next call.
      */
     @Nullable
     ResponseMessage next(CancellableWait waiting, long nanos)

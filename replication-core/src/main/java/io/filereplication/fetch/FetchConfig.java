@@ -7,7 +7,8 @@ import java.time.Duration;
  *
  * @param connectTimeout timeout for opening a connection
  * @param acknowledgementTimeout timeout for the first message of a response, including the time to connect
- * @param silenceLimit idle timeout for each further message, which {@link SilenceLimit} extends on a slow link. A slow peer sends a {@code wait} keep-alive every second
+ * @param silenceLimit idle timeout for each further message, which {@link SilenceLimit} extends on a slow link. A slow
+ *     peer sends a {@code wait} keep-alive every second
  * @param progressTimeout timeout for new bytes, even if the peer keeps sending {@code wait}. Time spent on this node's
  *     disk does not count
  * @param sessionAge the age at which a session is renewed

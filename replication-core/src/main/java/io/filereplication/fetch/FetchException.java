@@ -6,7 +6,10 @@ import java.util.Locale;
 public sealed class FetchException extends Exception permits SilentPeerException {
     private static final long serialVersionUID = 1L;
 
-    /** The reason why a peer did not send a file. Later versions may add reasons, so a {@code switch} needs a default case. */
+    /**
+     * The reason why a peer did not send a file. Later versions may add reasons, so a {@code switch} needs a default
+     * case.
+     */
     public enum Kind {
         /** The peer is authenticated, but its bytes do not match their digest. */
         CHECKSUM_MISMATCH,

@@ -71,8 +71,9 @@ public record FetchItem(
     }
 
     /**
-     * Reads the rest of the file from {@code in}, which begins at {@link #offset}, and stores it. Reads nothing beyond the size of the entry,
-     * and does not close the stream. If the stream fails or ends early, the next fetch continues after the last complete MiB.
+     * Reads the rest of the file from {@code in}, which begins at {@link #offset}, and stores it. Reads nothing beyond
+     * the size of the entry, and does not close the stream. If the stream fails or ends early, the next fetch continues
+     * after the last complete MiB.
      */
     public FetchOutcome receive(InputStream in) {
         long startOffset = offset();

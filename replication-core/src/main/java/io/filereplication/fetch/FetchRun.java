@@ -20,9 +20,9 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Fetches files on the calling worker. The requests in flight form a window, in the order of their bytes. The run handles the response to
- * the first one, the <em>head</em>, while later responses wait in the transport's buffers. Ratis's read-only stream has no flow control, so
- * only the window bounds the memory.
+ * Fetches files on the calling worker. The requests in flight form a window, in the order of their bytes. The run
+ * handles the response to the first one, the <em>head</em>, while later responses wait in the transport's buffers.
+ * Ratis's read-only stream has no flow control, so only the window bounds the memory.
  *
  * <pre>
  *                   from one peer                          striped: one large file from several peers
@@ -31,8 +31,8 @@ import org.jspecify.annotations.Nullable;
  *   a peer fails    the run ends                           others send its ranges
  * </pre>
  *
- * <p>Appending in order leaves no holes, so a striped file resumes like any other and is hashed once. Writing each range at its offset would
- * need a second pass and a record of the holes.
+ * <p>Appending in order leaves no holes, so a striped file resumes like any other and is hashed once. Writing each
+ * range at its offset would need a second pass and a record of the holes.
  */
 final class FetchRun {
     /** Maximum number of retries of a request because the only peer is busy. */
@@ -40,7 +40,9 @@ final class FetchRun {
 
     private static final int MAX_REJECTED_SESSIONS = 2;
     private static final Duration BUSY_PAUSE = Duration.ofMillis(250);
-    /** A link is slow if a chunk needs this long. One chunk in flight then covers the round trip of the next request. */
+    /**
+     * A link is slow if a chunk needs this long. One chunk in flight then covers the round trip of the next request.
+     */
     private static final long SLOW_CHUNK_NANOS = Duration.ofMillis(50).toNanos();
     /** While a striped fetch waits for its oldest request, it polls the other responses at this interval. */
     private static final Duration POLL = Duration.ofMillis(10);
@@ -150,8 +152,9 @@ final class FetchRun {
     }
 
     /**
-     * Fetches until every file has an outcome. An exception is the outcome of all remaining files. A striped run throws only if it is
-     * cancelled. It ends early if no peer or only the first one is left, because a run from one peer needs less memory and does not poll.
+     * Fetches until every file has an outcome. An exception is the outcome of all remaining files. A striped run throws
+     * only if it is cancelled. It ends early if no peer or only the first one is left, because a run from one peer
+     * needs less memory and does not poll.
      */
     void run() throws FetchException, InterruptedException {
         try {
@@ -236,8 +239,9 @@ final class FetchRun {
     }
 
     /**
-     * Sends the second request when the response to the head has begun. On a slow link it is sent before the head's last chunk, because the
-     * two responses would share the link, and the file would grow in bursts that delay each later member of its chain.
+     * Sends the second request when the response to the head has begun. On a slow link it is sent before the head's
+     * last chunk, because the two responses would share the link, and the file would grow in bursts that delay each
+     * later member of its chain.
      */
     private void requestAheadIfDue(Request head) throws FetchException, InterruptedException {
         boolean isFast = allWaitedNanos < (double) SLOW_CHUNK_NANOS * allFrameBytes / Protocol.CHUNK_BYTES;

@@ -24,11 +24,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tells the voters how far each upload has grown, so that they prefetch its chunks while the client sends the rest. An <em>upload</em> is a put
- * that is still being copied from its stream or file, so that its digest is not known yet. No put waits for this class or depends on it: {@link WriteQuorum} alone counts the holders.
+ * Tells the voters how far each upload has grown, so that they prefetch its chunks while the client sends the rest. An
+ * <em>upload</em> is a put that is still being copied from its stream or file, so that its digest is not known yet. No
+ * put waits for this class or depends on it: {@link WriteQuorum} alone counts the holders.
  *
- * <p>A voter deletes its bytes when the offers end, so they are repeated until the put has an outcome. One request at a time carries all
- * uploads to a voter, which leaves its other permits to the hold requests.
+ * <p>A voter deletes its bytes when the offers end, so they are repeated until the put has an outcome. One request at a
+ * time carries all uploads to a voter, which leaves its other permits to the hold requests.
  *
  * <p>Thread-safe.
  */
@@ -106,7 +107,8 @@ public final class Forwarder {
     }
 
     /**
-     * Forwards a put from its first complete chunk, unless it ends at once. Call this before the first write. Never blocks.
+     * Forwards a put from its first complete chunk, unless it ends at once. Call this before the first write. Never
+     * blocks.
      *
      * @param attributes those that are known so far, for the filters of the voters
      * @param hasOutcome true once the put needs no more holders

@@ -37,8 +37,8 @@ public final class HoldRouter {
     /** A fetch is overdue at the latest this long after a healthy relay would have sent the files. */
     private static final long MAX_DELAY_NANOS = Duration.ofMillis(400).toNanos();
     /**
-     * A fetch that takes longer than this indicates slow links. A hold response must not wait for many of those, because
-     * the requester closes a connection that is silent for three seconds.
+     * A fetch that takes longer than this indicates slow links. A hold response must not wait for many of those,
+     * because the requester closes a connection that is silent for three seconds.
      */
     private static final long SLOW_FETCH_NANOS = Duration.ofSeconds(1).toNanos();
 
@@ -46,7 +46,9 @@ public final class HoldRouter {
     private static final int GROWTH = 4;
 
     private static final int MAX_PENALTY = 128;
-    /** The first direct fetch includes a handshake and cold code, so it is measured again after only this many fetches. */
+    /**
+     * The first direct fetch includes a handshake and cold code, so it is measured again after only this many fetches.
+     */
     private static final int FIRST_MEASUREMENT_INTERVAL = 8;
 
     private static final int MAX_MEASUREMENT_INTERVAL = 512;
@@ -133,13 +135,17 @@ public final class HoldRouter {
             return false;
         }
 
-        /** The estimate at most doubles, because a single slow fetch would otherwise make a slow relay look acceptable. */
+        /**
+         * The estimate at most doubles, because a single slow fetch would otherwise make a slow relay look acceptable.
+         */
         void onDirect(double nanosPerByte) {
             directNanosPerByte =
                     directNanosPerByte == 0 ? nanosPerByte : Math.min(nanosPerByte, 2 * directNanosPerByte);
         }
 
-        /** A direct fetch should take twice as long as a hop. An estimate above three times is outdated, and is lowered. */
+        /**
+         * A direct fetch should take twice as long as a hop. An estimate above three times is outdated, and is lowered.
+         */
         void onRelayedInTime(double hopNanosPerByte) {
             penalty /= 2;
             directNanosPerByte -= Math.max(0, directNanosPerByte - 3 * hopNanosPerByte) / 4;

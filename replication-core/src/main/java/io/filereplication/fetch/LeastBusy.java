@@ -8,8 +8,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Spreads the workers of a member that catches up over the other members. Such a member needs no {@link Chain}, because the others have its
- * files.
+ * Spreads the workers of a member that catches up over the other members. Such a member needs no {@link Chain}, because
+ * the others have its files.
  *
  * <p>Thread-safe. Has no I/O and no threads.
  */

@@ -10,8 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Logs when a peer begins to fail and when it recovers, but not each failure in between. If a peer flaps, each kind
- * of failure is logged at most once per {@link NodeLog#SUMMARY_INTERVAL}. Thread-safe, bounded.
+ * Logs when a peer begins to fail and when it recovers, but not each failure in between. If a peer flaps, each kind of
+ * failure is logged at most once per {@link NodeLog#SUMMARY_INTERVAL}. Thread-safe, bounded.
  */
 final class PeerFailureLog {
     private static final Logger LOG = LoggerFactory.getLogger(PeerFailureLog.class);

@@ -8,8 +8,8 @@ import java.util.function.BooleanSupplier;
 @FunctionalInterface
 public interface PeerProbe {
     /**
-     * Returns true if {@code peer} sent the range. The bytes count against the bandwidth limits, and are dropped. Blocks like
-     * {@link Fetcher#fetch}.
+     * Returns true if {@code peer} sent the range. The bytes count against the bandwidth limits, and are dropped.
+     * Blocks like {@link Fetcher#fetch}.
      *
      * @param length 0 checks that the peer has the bytes before {@code offset}
      */

@@ -69,7 +69,10 @@ final class PeerSessions {
         }
     }
 
-    /** Returns the session with {@code server}, and opens or renews it if necessary. Blocks at most for the connect and acknowledgement timeouts. */
+    /**
+     * Returns the session with {@code server}, and opens or renews it if necessary. Blocks at most for the connect and
+     * acknowledgement timeouts.
+     */
     ClientSession session(NodeId server, CancellableWait waiting) throws FetchException, InterruptedException {
         while (true) {
             ClientSession session = poll(server, waiting, config.acknowledgementTimeout(), false);
@@ -80,8 +83,9 @@ final class PeerSessions {
     }
 
     /**
-     * Like {@link #session}, but waits at most for {@code timeout}, and returns null if the session is not open yet. The caller must then poll
-     * again or call {@link #abandon}. Meanwhile any worker may complete the handshake, so a caller that waits for its disk delays no other.
+     * Like {@link #session}, but waits at most for {@code timeout}, and returns null if the session is not open yet.
+     * The caller must then poll again or call {@link #abandon}. Meanwhile any worker may complete the handshake, so a
+     * caller that waits for its disk delays no other.
      */
     @Nullable
     ClientSession poll(NodeId server, CancellableWait waiting, Duration timeout)
@@ -207,8 +211,8 @@ final class PeerSessions {
     /**
      * Marks a session for renewal after a request in it has timed out, unless a newer session has replaced it. A peer
      * that has lost a session may stay silent instead of rejecting it. The peer reserves permits for handshakes, so if
-     * a handshake times out too, the session may still be valid. Ending the session at once would let an attacker who blocks handshakes
-     * stop replication.
+     * a handshake times out too, the session may still be valid. Ending the session at once would let an attacker who
+     * blocks handshakes stop replication.
      */
     void doubt(NodeId server, ClientSession timedOut) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
@@ -218,8 +222,8 @@ final class PeerSessions {
     }
 
     /**
-     * Starts a handshake, or continues the one of {@code sent}. Returns null after {@code timeout}. If the handshake fails, returns the old
-     * session if that is still usable.
+     * Starts a handshake, or continues the one of {@code sent}. Returns null after {@code timeout}. If the handshake
+     * fails, returns the old session if that is still usable.
      */
     private @Nullable ClientSession open(
             NodeId server, Peer peer, @Nullable Hello sent, CancellableWait waiting, Duration timeout)
@@ -361,7 +365,10 @@ final class PeerSessions {
             return hello;
         }
 
-        /** The time to wait before the next handshake. Throws the failure of the last handshake while that still applies. */
+        /**
+         * The time to wait before the next handshake. Throws the failure of the last handshake while that still
+         * applies.
+         */
         private long nanosToNextHello(long now) throws FetchException {
             if (awaitingResponse) {
                 return Long.MAX_VALUE;

@@ -45,13 +45,16 @@ public interface PeerTransport extends AutoCloseable {
         void close();
 
         /**
-         * Closes the response, aborts this transport's other responses on its connection, and gives up that connection. Call this
-         * after a message that is forged or belongs to another response, because more such messages may follow.
-         * Idempotent, also after {@link #close}.
+         * Closes the response, aborts this transport's other responses on its connection, and gives up that connection.
+         * Call this after a message that is forged or belongs to another response, because more such messages may
+         * follow. Idempotent, also after {@link #close}.
          */
         void reject();
 
-        /** Reports that the server has rejected the session, so the connection may lead to a node other than the peer. Aborts no response. */
+        /**
+         * Reports that the server has rejected the session, so the connection may lead to a node other than the peer.
+         * Aborts no response.
+         */
         default void doubtConnection() {}
     }
 

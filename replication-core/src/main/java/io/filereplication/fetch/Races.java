@@ -38,7 +38,10 @@ public final class Races {
      * nothing would always win.
      */
     private static final long FAST_BYTES = 200 * CHUNK;
-    /** A change of the source wastes the requests in flight, so a nearly complete file does not return to a nearer relay. */
+    /**
+     * A change of the source wastes the requests in flight, so a nearly complete file does not return to a nearer
+     * relay.
+     */
     private static final long MIN_RETURN_BYTES = 16 * CHUNK;
     /**
      * Every eighth probe goes to a rival beyond the nearest, to detect several slow relays in a row. Such probes are
@@ -155,7 +158,10 @@ public final class Races {
         RACE
     }
 
-    /** The part of a transfer that comes from one source. It lasts until the fetch ends, or until a review has found a better source. */
+    /**
+     * The part of a transfer that comes from one source. It lasts until the fetch ends, or until a review has found a
+     * better source.
+     */
     public final class Leg {
         private final FileEntry entry;
         private final FileEntry last;
@@ -240,7 +246,10 @@ public final class Races {
             }
         }
 
-        /** Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to {@link #probed}. */
+        /**
+         * Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to
+         * {@link #probed}.
+         */
         public @Nullable Probe review() {
             synchronized (Races.this) {
                 // Scales the bytes to one interval. A race can delay the review by seconds, which would otherwise make

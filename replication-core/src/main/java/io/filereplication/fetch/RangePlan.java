@@ -7,8 +7,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Divides the missing bytes of the files into requests of at most {@link #MAX_REQUEST_BYTES}. A large file needs several requests, and many
- * small files share one. Files that already have an outcome are left out.
+ * Divides the missing bytes of the files into requests of at most {@link #MAX_REQUEST_BYTES}. A large file needs
+ * several requests, and many small files share one. Files that already have an outcome are left out.
  */
 final class RangePlan {
     /**

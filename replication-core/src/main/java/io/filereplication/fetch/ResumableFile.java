@@ -13,10 +13,11 @@ import java.util.function.BooleanSupplier;
 import java.util.function.LongConsumer;
 
 /**
- * A partial file with the running hash of its bytes, so that a fetch continues where an earlier attempt or another peer stopped. Call
- * {@link #resume} once, then fetch {@link #item} from one peer after another until {@link #isComplete}.
+ * A partial file with the running hash of its bytes, so that a fetch continues where an earlier attempt or another peer
+ * stopped. Call {@link #resume} once, then fetch {@link #item} from one peer after another until {@link #isComplete}.
  *
- * <p>Used by one thread at a time. Blocks on the disk. After a {@link StorageException}, only close or discard the partial file.
+ * <p>Used by one thread at a time. Blocks on the disk. After a {@link StorageException}, only close or discard the
+ * partial file.
  */
 public final class ResumableFile {
     private static final int READ_BYTES = 256 << 10;
@@ -53,8 +54,8 @@ public final class ResumableFile {
     }
 
     /**
-     * Hashes the complete chunks that earlier attempts have left, and drops the bytes after them. A file that has its full size but the
-     * wrong content restarts from zero, because no prefix of it can be trusted.
+     * Hashes the complete chunks that earlier attempts have left, and drops the bytes after them. A file that has its
+     * full size but the wrong content restarts from zero, because no prefix of it can be trusted.
      *
      * @return the number of hashed bytes, or empty if {@code cancelled} returned true. The file cannot be fetched then
      */
@@ -90,7 +91,10 @@ public final class ResumableFile {
         return new FetchItem(partial.entry(), partial, hasher, cancelled, null, partial.entry()::sizeBytes, onAppended);
     }
 
-    /** Prepares the next fetch after a failed one. A peer can only continue after a complete chunk that was both written and hashed. */
+    /**
+     * Prepares the next fetch after a failed one. A peer can only continue after a complete chunk that was both written
+     * and hashed.
+     */
     public void restartUnlessResumable() throws StorageException {
         long hashed = hasher.position();
         if (hashed != partial.length() || hashed % PrefixDigests.CHUNK_BYTES != 0) {

@@ -11,7 +11,8 @@ import io.filereplication.time.Ticker;
  * @param chain passes a new file from member to member
  * @param races finds the slow relays of the chain
  * @param holds decides whether the small files of a put use the chain
- * @param leastBusy chooses where a worker catches up. A large file then comes from all members at once, in {@link Stripes}
+ * @param leastBusy chooses where a worker catches up. A large file then comes from all members at once, in
+ *     {@link Stripes}
  * @param probes performs the probes of the races
  */
 public record Routes(Chain chain, Races races, HoldRouter holds, LeastBusy leastBusy, PeerProbe probes) {

@@ -3,11 +3,12 @@ package io.filereplication.fetch;
 import java.time.Duration;
 
 /**
- * The idle timeout of the responses of one peer. A chunk is one message, and the responses of a peer take turns on its link, so on a slow
- * link a healthy response is silent for seconds. The timeout therefore follows the longest recent wait for a chunk.
+ * The idle timeout of the responses of one peer. A chunk is one message, and the responses of a peer take turns on its
+ * link, so on a slow link a healthy response is silent for seconds. The timeout therefore follows the longest recent
+ * wait for a chunk.
  *
- * <p>Smaller messages are no option, because released nodes cannot read them. With a fixed long timeout, a hung relay would stop its chain
- * for that long.
+ * <p>Smaller messages are no option, because released nodes cannot read them. With a fixed long timeout, a hung relay
+ * would stop its chain for that long.
  *
  * <p>Thread-safe. All times are nanoseconds.
  */

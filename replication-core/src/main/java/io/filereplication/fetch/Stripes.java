@@ -12,8 +12,8 @@ import java.util.OptionalDouble;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Divides one file among peers that have all of it. Each range goes to the peer that would deliver it first, so each peer's share follows
- * its speed, and a very slow peer gets none. Used by one thread.
+ * Divides one file among peers that have all of it. Each range goes to the peer that would deliver it first, so each
+ * peer's share follows its speed, and a very slow peer gets none. Used by one thread.
  */
 public final class Stripes {
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
@@ -68,7 +68,10 @@ public final class Stripes {
                 .forEach(peer -> shares.putIfAbsent(peer, new Share()));
     }
 
-    /** Returns the stripes for a fetch of {@code missingBytes} from {@code first}, or null if other peers would not help. */
+    /**
+     * Returns the stripes for a fetch of {@code missingBytes} from {@code first}, or null if other peers would not
+     * help.
+     */
     public static @Nullable Stripes of(NodeId first, List<NodeId> others, long missingBytes) {
         boolean hasOthers = others.stream().anyMatch(peer -> !peer.equals(first));
         return hasOthers && missingBytes > MIN_BYTES ? new Stripes(first, others) : null;
@@ -146,7 +149,9 @@ public final class Stripes {
         return best.getKey();
     }
 
-    /** Records that a request is sent to an idle peer. Its speed is measured from now, so a handshake does not count. */
+    /**
+     * Records that a request is sent to an idle peer. Its speed is measured from now, so a handshake does not count.
+     */
     void begins(NodeId peer, long now) {
         Objects.requireNonNull(shares.get(peer)).sinceNanos = now;
     }

@@ -80,7 +80,10 @@ public final class WriteQuorum {
     private static final int POLL_SHARE = 8;
     /** If a voter makes no progress for this long, the file is also offered to another voter. */
     private static final Duration SLOW = Duration.ofSeconds(3);
-    /** After a member has begun to fetch a file this often without a new byte, its progress on other files no longer keeps the put waiting. */
+    /**
+     * After a member has begun to fetch a file this often without a new byte, its progress on other files no longer
+     * keeps the put waiting.
+     */
     private static final int MAX_IDLE_TURNS = 3;
     /**
      * When a member's queue reaches this length, finished requests are removed. Otherwise the queue of an unreachable
@@ -131,7 +134,8 @@ public final class WriteQuorum {
      * @param self this node, which holds the files that it puts
      * @param scheduler its workers wait for the members' responses, up to three workers for each member
      * @param progressTimeout a member that makes no progress for this long no longer counts as a possible holder
-     * @param isRelaying true if the members follow the {@link Chain}, so that this node sends a large file once, however many members fetch it
+     * @param isRelaying true if the members follow the {@link Chain}, so that this node sends a large file once,
+     *     however many members fetch it
      */
     public WriteQuorum(
             NodeId self,
@@ -155,7 +159,10 @@ public final class WriteQuorum {
         this.progressTimeout = progressTimeout;
     }
 
-    /** The files of one change, which get their quorum or fail together. One thread adds the files and then passes the need on. */
+    /**
+     * The files of one change, which get their quorum or fail together. One thread adds the files and then passes the
+     * need on.
+     */
     public static final class Need {
         private final int copies;
         private final boolean isBulk;
@@ -216,8 +223,9 @@ public final class WriteQuorum {
         }
 
         /**
-         * Completes when a quorum holds each file, with the round of the holders' promises. Fails with {@link TooFewCopiesException} if too
-         * few voters can hold a file, or with {@link ChangeRefusedException} if the reason is that this node is not a member. Cancelling ends the requests.
+         * Completes when a quorum holds each file, with the round of the holders' promises. Fails with
+         * {@link TooFewCopiesException} if too few voters can hold a file, or with {@link ChangeRefusedException} if
+         * the reason is that this node is not a member. Cancelling ends the requests.
          */
         public CompletableFuture<Long> held() {
             return held;
@@ -261,8 +269,8 @@ public final class WriteQuorum {
     }
 
     /**
-     * The request to one member to hold one file. Such requests share messages, and are repeated until the file
-     * has its quorum.
+     * The request to one member to hold one file. Such requests share messages, and are repeated until the file has its
+     * quorum.
      */
     private static final class HoldRequest {
         final Wanted wanted;
@@ -354,10 +362,11 @@ public final class WriteQuorum {
     }
 
     /**
-     * Makes a quorum hold the files of several changes. The needs share their requests, but each has its own result. Never blocks.
+     * Makes a quorum hold the files of several changes. The needs share their requests, but each has its own result.
+     * Never blocks.
      *
-     * @return completes when waiting for the remaining needs would delay the others: a response has given a need its quorum, or each reachable
-     *     member has responded, or all needs have ended
+     * @return completes when waiting for the remaining needs would delay the others: a response has given a need its
+     *     quorum, or each reachable member has responded, or all needs have ended
      */
     public CompletableFuture<Void> hold(List<Need> needs) {
         CompletableFuture<?> started = start.get();
@@ -492,9 +501,11 @@ public final class WriteQuorum {
     }
 
     /**
-     * Fails each {@link Need} whose wait for a quorum has timed out. Call this once a second, because a request to a member may hang or wait in its queue. Never blocks.
+     * Fails each {@link Need} whose wait for a quorum has timed out. Call this once a second, because a request to a
+     * member may hang or wait in its queue. Never blocks.
      *
-     * @param withoutFiles the members with which no files can be exchanged, each with the reason. They time out after only 10 s
+     * @param withoutFiles the members with which no files can be exchanged, each with the reason. They time out after
+     *     only 10 s
      * @return why the oldest put that makes no progress lacks its quorum; empty if there is no such put
      */
     public Optional<String> check(Map<NodeId, String> withoutFiles) {
@@ -609,8 +620,8 @@ public final class WriteQuorum {
     private record Offer(FileToHold file, BooleanSupplier isOver) {}
 
     /**
-     * Offers a small file once to each reachable member, listeners included, without a result. One worker sends all offers, so members
-     * that hang delay no quorum. Never blocks.
+     * Offers a small file once to each reachable member, listeners included, without a result. One worker sends all
+     * offers, so members that hang delay no quorum. Never blocks.
      *
      * @param isOver true once this node no longer has the file
      */

@@ -8,8 +8,8 @@
  *
  * <p><b>Place in the flow:</b> between {@code pull}, which decides what to fetch and when, and the wire.
  *
- * <p><b>Invariant:</b> bytes are appended to a partial file only after their frame was authenticated and their hash matched the digest in
- * that frame.
+ * <p><b>Invariant:</b> bytes are appended to a partial file only after their frame was authenticated and their hash
+ * matched the digest in that frame.
  */
 @io.filereplication.Internal(except = {Fetcher.class, FetchItem.class, FetchOutcome.class, FetchException.class})
 @org.jspecify.annotations.NullMarked

@@ -22,7 +22,9 @@ public final class Closer implements AutoCloseable {
         return part;
     }
 
-    /** Closes something whose failure to close has no consequence, for example after another failure that is reported. */
+    /**
+     * Closes something whose failure to close has no consequence, for example after another failure that is reported.
+     */
     public static void closeQuietly(AutoCloseable part) {
         try {
             part.close();

@@ -12,11 +12,12 @@ import org.slf4j.Logger;
 
 /**
  * The logger of one group on one node (not the Raft log). Each line begins with the node and the group, as in Ratis:
- * {@code n1@group-0123456789AB: ...}. The logging library's diagnostic context would be visible only where it is configured.
+ * {@code n1@group-0123456789AB: ...}. The logging library's diagnostic context would be visible only where it is
+ * configured.
  *
- * <p>Changes of state are always logged. A repeated failure is logged at most once per {@link #SUMMARY_INTERVAL}, with the
- * number of occurrences since the last line. The occurrences in between are logged at DEBUG. Two failures are the same if their
- * message text without the arguments is the same.
+ * <p>Changes of state are always logged. A repeated failure is logged at most once per {@link #SUMMARY_INTERVAL}, with
+ * the number of occurrences since the last line. The occurrences in between are logged at DEBUG. Two failures are the
+ * same if their message text without the arguments is the same.
  *
  * <p>Thread-safe. No lock is held while a line is written.
  */
@@ -55,8 +56,8 @@ public final class NodeLog {
     }
 
     /**
-     * Logs an expected failure that the code handles. Repetitions are summarized. Interrupted work on the disk is logged
-     * at DEBUG, because a node that closes interrupts its workers.
+     * Logs an expected failure that the code handles. Repetitions are summarized. Interrupted work on the disk is
+     * logged at DEBUG, because a node that closes interrupts its workers.
      */
     public void failure(Logger logger, String text, @Nullable Object... arguments) {
         boolean wasInterrupted = arguments.length > 0
@@ -70,7 +71,9 @@ public final class NodeLog {
         }
     }
 
-    /** Logs an unexpected failure: a bug in the application, in this code or in a library. Repetitions are summarized. */
+    /**
+     * Logs an unexpected failure: a bug in the application, in this code or in a library. Repetitions are summarized.
+     */
     public void error(Logger logger, String text, @Nullable Object... arguments) {
         int before = repeated(text);
         if (before == SILENT) {

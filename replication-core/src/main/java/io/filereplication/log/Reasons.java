@@ -42,7 +42,10 @@ public final class Reasons {
                 .orElse(failure));
     }
 
-    /** Returns the message of the innermost cause. For failures from Ratis, whose own messages describe requests and retries. */
+    /**
+     * Returns the message of the innermost cause. For failures from Ratis, whose own messages describe requests and
+     * retries.
+     */
     public static String ofRoot(Throwable failure) {
         return text(root(failure));
     }

@@ -8,8 +8,8 @@
  * <p><b>Invariant:</b> each line at INFO and above begins with its node and group, and a persistent failure does not
  * flood the log. Normal events of single files are logged at DEBUG, without this package.
  *
- * <p><b>Neighbours:</b> uses {@code time}. Used by {@code store}, {@code fetch}, {@code serve}, {@code pull} and the module
- * above.
+ * <p><b>Neighbours:</b> uses {@code time}. Used by {@code store}, {@code fetch}, {@code serve}, {@code pull} and the
+ * module above.
  */
 @io.filereplication.Internal
 @org.jspecify.annotations.NullMarked

@@ -9,8 +9,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Tracks the threads that are running tasks of one puller. The scheduler is shared, so {@link #close} interrupts and awaits only these
- * threads. Thread-safe.
+ * Tracks the threads that are running tasks of one puller. The scheduler is shared, so {@link #close} interrupts and
+ * awaits only these threads. Thread-safe.
  */
 final class ActiveThreads {
     private static final Logger LOG = LoggerFactory.getLogger(ActiveThreads.class);
@@ -23,7 +23,10 @@ final class ActiveThreads {
 
     private final String owner;
     private final Scheduler scheduler;
-    /** The reentry count of each thread. A simulation runs other tasks inside a sleeping one, so a thread may enter several times. */
+    /**
+     * The reentry count of each thread. A simulation runs other tasks inside a sleeping one, so a thread may enter
+     * several times.
+     */
     private final Map<Thread, Integer> depths = new LinkedHashMap<>();
 
     /** The threads that {@link #close} waits for. */

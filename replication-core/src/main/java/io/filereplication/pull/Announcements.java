@@ -17,8 +17,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Delivers events to the application's {@link FileEvents}, in order. A separate thread calls the application's code, so a slow application
- * delays only its own events. Thread-safe; adding an event never blocks.
+ * Delivers events to the application's {@link FileEvents}, in order. A separate thread calls the application's code, so
+ * a slow application delays only its own events. Thread-safe; adding an event never blocks.
  */
 @Internal
 public final class Announcements {
@@ -35,7 +35,10 @@ public final class Announcements {
     private final NodeLog log;
     private final Queue<Event> waiting = new ArrayDeque<>();
     private long waitingFiles;
-    /** Number of files in dropped events that were not yet reported to the application. While this is above 0, new events are dropped too. */
+    /**
+     * Number of files in dropped events that were not yet reported to the application. While this is above 0, new
+     * events are dropped too.
+     */
     private long missed;
 
     private boolean isDelivering;

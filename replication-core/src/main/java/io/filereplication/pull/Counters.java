@@ -24,7 +24,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Counts the events of a puller, in total and for each peer, and reports the durations of its steps. Thread-safe; counting never blocks. */
+/**
+ * Counts the events of a puller, in total and for each peer, and reports the durations of its steps. Thread-safe;
+ * counting never blocks.
+ */
 final class Counters {
     private static final Logger LOG = LoggerFactory.getLogger(Counters.class);
     /** The largest number of peers that are counted while the members are unknown. */
@@ -168,7 +171,10 @@ final class Counters {
         }
     }
 
-    /** Reports the time since {@code begunNanos} to a method of the {@link PullTimings}. Logs only their first exception. */
+    /**
+     * Reports the time since {@code begunNanos} to a method of the {@link PullTimings}. Logs only their first
+     * exception.
+     */
     void time(long begunNanos, BiConsumer<PullTimings, Duration> step) {
         PullTimings timings = config.timings();
         try {

@@ -8,8 +8,8 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Another member's request to keep a file that it is about to register, while a {@link Pull} serves the request. Repeated requests share this
- * object. Only the {@link Owner} uses it, except for the final fields.
+ * Another member's request to keep a file that it is about to register, while a {@link Pull} serves the request.
+ * Repeated requests share this object. Only the {@link Owner} uses it, except for the final fields.
  */
 final class Hold {
     /**

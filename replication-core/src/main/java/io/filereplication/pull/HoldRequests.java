@@ -33,15 +33,16 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Responds to hold requests, the receiving side of a write quorum. This node gets files before they are registered, and promises to hold them
- * until the current round of the manifest is over, which takes a log entry. The bytes of a put are therefore on several disks before the commit. Each file is a {@link Pull}
- * that ends at <em>kept</em>.
+ * Responds to hold requests, the receiving side of a write quorum. This node gets files before they are registered, and
+ * promises to hold them until the current round of the manifest is over, which takes a log entry. The bytes of a put
+ * are therefore on several disks before the commit. Each file is a {@link Pull} that ends at <em>kept</em>.
  *
- * <p>A few small files are fetched on the thread of the request, along the route of the {@code HoldRouter}. Larger files and batches of small files come along their
- * chain in the background, and the requester polls by repeating its request. So the time of a response does not depend on the amount of data.
+ * <p>A few small files are fetched on the thread of the request, along the route of the {@code HoldRouter}. Larger
+ * files and batches of small files come along their chain in the background, and the requester polls by repeating its
+ * request. So the time of a response does not depend on the amount of data.
  *
- * <p>A hold counts for a put only if its hash began after the first request of that put. A put that arrives during the hold of an equal put
- * therefore needs one more hold, which it shares with the other late puts.
+ * <p>A hold counts for a put only if its hash began after the first request of that put. A put that arrives during the
+ * hold of an equal put therefore needs one more hold, which it shares with the other late puts.
  */
 final class HoldRequests {
     private static final Logger LOG = LoggerFactory.getLogger(HoldRequests.class);
@@ -53,8 +54,8 @@ final class HoldRequests {
 
     private static final int MAX_REMEMBERED = 4 * Pulls.MAX_HOLDS;
     /**
-     * How long a response may wait for a batch of small files, or a large file, to arrive. On a fast
-     * link, the requester then need not poll.
+     * How long a response may wait for a batch of small files, or a large file, to arrive. On a fast link, the
+     * requester then need not poll.
      */
     private static final Duration MAX_WAIT = Duration.ofMillis(500);
     /**
@@ -67,8 +68,9 @@ final class HoldRequests {
     private final Owner owner;
     private final Pulls pulls;
     /**
-     * The puts that wait for a promise, in the order of their last requests. Only the owner uses this map. A hold may end between two
-     * requests. Without this map, its hash would be lost, and a file that fails would always seem to wait for its first turn.
+     * The puts that wait for a promise, in the order of their last requests. Only the owner uses this map. A hold may
+     * end between two requests. Without this map, its hash would be lost, and a file that fails would always seem to
+     * wait for its first turn.
      */
     private final Map<Put, Wait> waits = new LinkedHashMap<>(16, 0.75f, true);
 
@@ -280,7 +282,9 @@ final class HoldRequests {
         return items.stream().filter(Item::isSmall).mapToLong(item -> item.entry.sizeBytes());
     }
 
-    /** The put may need the next member of the chain, so that member must not wait for a file that this node excludes. */
+    /**
+     * The put may need the next member of the chain, so that member must not wait for a file that this node excludes.
+     */
     private void declineToRelayExcluded(List<Item> items) {
         if (Chain.occupiesLink(smallSizes(items))) {
             items.stream()

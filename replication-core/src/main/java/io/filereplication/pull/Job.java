@@ -9,7 +9,10 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
-/** The work that {@link Pulls} gives to one {@link PullWorker}: one large file, or several small ones. Each item gets a {@link Result}. */
+/**
+ * The work that {@link Pulls} gives to one {@link PullWorker}: one large file, or several small ones. Each item gets a
+ * {@link Result}.
+ */
 record Job(Purpose purpose, List<Item> items) {
     enum Purpose {
         /** Fetch registered files from the peers, and keep them. */

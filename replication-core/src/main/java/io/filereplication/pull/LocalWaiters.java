@@ -18,7 +18,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Futures that complete when a file arrives on this node. A cancelled future is removed. Thread-safe.
  *
- * <p>The number of waiters is unbounded, because puts wait here too, and a committed put must not fail because of other waiters.
+ * <p>The number of waiters is unbounded, because puts wait here too, and a committed put must not fail because of other
+ * waiters.
  */
 final class LocalWaiters {
     /**
@@ -31,7 +32,10 @@ final class LocalWaiters {
     private final Map<FilePath, Set<Waiter>> waiting = new LinkedHashMap<>();
     private boolean closed;
 
-    /** Futures complete on {@code executor}, so their callbacks do not run on the thread that reports the file. The executor must accept every task. */
+    /**
+     * Futures complete on {@code executor}, so their callbacks do not run on the thread that reports the file. The
+     * executor must accept every task.
+     */
     LocalWaiters(Executor executor) {
         this.executor = executor;
     }

@@ -8,8 +8,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Notices that the members or their addresses have changed, so that waiting pulls are retried at once. A worker reads the members, because that
- * may wait for a lock of Ratis. Only the {@link Owner} uses this class, except for {@link #read}.
+ * Notices that the members or their addresses have changed, so that waiting pulls are retried at once. A worker reads
+ * the members, because that may wait for a lock of Ratis. Only the {@link Owner} uses this class, except for
+ * {@link #read}.
  */
 final class MemberWatch {
     private static final Logger LOG = LoggerFactory.getLogger(MemberWatch.class);

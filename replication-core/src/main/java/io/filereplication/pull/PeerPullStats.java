@@ -10,7 +10,8 @@ import java.util.Map;
  *
  * @param files complete files that the peer sent
  * @param bytes verified bytes that the peer sent, unfinished files included
- * @param failures how often the peer did not send a requested file, by kind. Contains every kind except cancellation. Unmodifiable
+ * @param failures how often the peer did not send a requested file, by kind. Contains every kind except cancellation.
+ *     Unmodifiable
  */
 public record PeerPullStats(long files, long bytes, Map<FetchException.Kind, Long> failures) {
     public PeerPullStats {

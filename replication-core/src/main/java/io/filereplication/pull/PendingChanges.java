@@ -215,7 +215,10 @@ final class PendingChanges {
         }
     }
 
-    /** Forgets all changes, because the manifest was replaced. Every path counts as changing until {@link #compared} is called. */
+    /**
+     * Forgets all changes, because the manifest was replaced. Every path counts as changing until {@link #compared} is
+     * called.
+     */
     synchronized void compare() {
         groups.map.clear();
         toCheck.clear();
@@ -226,11 +229,12 @@ final class PendingChanges {
     }
 
     /**
-     * Ends the comparison of the manifest with the files. Does nothing if {@link #compare} was called again since, because the result is
-     * then out of date.
+     * Ends the comparison of the manifest with the files. Does nothing if {@link #compare} was called again since,
+     * because the result is then out of date.
      *
      * @param comparison the result of {@link #comparison} when the comparison began
-     * @param difference becomes one change, together with the changes that arrived meanwhile; null if files may appear one by one
+     * @param difference becomes one change, together with the changes that arrived meanwhile; null if files may appear
+     *     one by one
      */
     synchronized void compared(long comparison, @Nullable State difference) {
         if (comparison != comparisons || buffered == null) {
@@ -305,8 +309,8 @@ final class PendingChanges {
     }
 
     /**
-     * Returns the next paths to change in one step, or null if no change has all its files here. Call {@link #finished} or {@link #failed}
-     * before the next call.
+     * Returns the next paths to change in one step, or null if no change has all its files here. Call {@link #finished}
+     * or {@link #failed} before the next call.
      */
     synchronized @Nullable State next() {
         for (Iterator<ChangeGroup> each = toCheck.iterator(); each.hasNext(); each.remove()) {
@@ -350,7 +354,10 @@ final class PendingChanges {
         return group.begun;
     }
 
-    /** Returns true if all files of the state are here. A file that was found is not checked again, because the apply thread may wait for this lock. */
+    /**
+     * Returns true if all files of the state are here. A file that was found is not checked again, because the apply
+     * thread may wait for this lock.
+     */
     private boolean isComplete(State state) {
         for (Iterator<FilePath> each = state.missing.iterator(); each.hasNext(); each.remove()) {
             Optional<FileEntry> file = state.file(each.next());
@@ -410,7 +417,10 @@ final class PendingChanges {
         return true;
     }
 
-    /** Resumes the suspended groups, with their newest state if its files are here. A later change may have removed the obstacle. */
+    /**
+     * Resumes the suspended groups, with their newest state if its files are here. A later change may have removed the
+     * obstacle.
+     */
     synchronized void retry() {
         suspended.forEach(this::advanceToNewest);
         toCheck.addAll(suspended);
@@ -473,7 +483,9 @@ final class PendingChanges {
         return groups.map.size();
     }
 
-    /** Forgets all changes that are connected with this path, and returns their newest state; null if there are none. */
+    /**
+     * Forgets all changes that are connected with this path, and returns their newest state; null if there are none.
+     */
     synchronized @Nullable State giveUp(FilePath path) {
         ChangeGroup group = groups.map.get(path);
         if (group == null) {

@@ -11,7 +11,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files of one view. Until {@link #close}, this node fetches and keeps them, even if the log replaces or deletes them.
+ * The files of one view. Until {@link #close}, this node fetches and keeps them, even if the log replaces or deletes
+ * them.
  *
  * <p>Used by one thread. No method blocks or does I/O.
  */

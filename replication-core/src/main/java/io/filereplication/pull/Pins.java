@@ -8,8 +8,8 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The versions that unfinished views need. A newer version does not cancel the pull of a pinned version, and the store does not
- * collect its bytes.
+ * The versions that unfinished views need. A newer version does not cancel the pull of a pinned version, and the store
+ * does not collect its bytes.
  *
  * <p>Thread-safe. Readers take no lock, because the apply thread is one of them.
  */

@@ -34,14 +34,15 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Fetches the chunks of other members' uploads, which their {@link Forwarder} offers while the client sends. A prefetch only fills a partial file.
- * It never keeps or promises one: the ordinary {@link Pull} of that path and origin continues the bytes, and verifies them like those of an earlier attempt.
+ * Fetches the chunks of other members' uploads, which their {@link Forwarder} offers while the client sends. A prefetch
+ * only fills a partial file. It never keeps or promises one: the ordinary {@link Pull} of that path and origin
+ * continues the bytes, and verifies them like those of an earlier attempt.
  *
- * <p>A worker fetches only chunks that the origin has already, so none waits for a client. Each upload has a worker when it needs one. If uploads
- * queued for workers, members that relay to each other could wait in a circle.
+ * <p>A worker fetches only chunks that the origin has already, so none waits for a client. Each upload has a worker
+ * when it needs one. If uploads queued for workers, members that relay to each other could wait in a circle.
  *
- * <p>The {@link Owner} decides when a prefetch begins, takes a step and ends. Workers do the I/O. They share volatile fields with the owner, because a
- * running fetch follows the growing end of its upload.
+ * <p>The {@link Owner} decides when a prefetch begins, takes a step and ends. Workers do the I/O. They share volatile
+ * fields with the owner, because a running fetch follows the growing end of its upload.
  */
 final class Prefetches {
     static final int MAX_UPLOADS = 2 * Forwarder.MAX_UPLOADS;
@@ -166,7 +167,8 @@ final class Prefetches {
     /**
      * Opens the partial file of a pull, which takes over the prefetched bytes of its path and origin. On a worker.
      *
-     * @param onBehind gets the relays that did not prefetch these bytes. They have yet to fetch them, so the pull should not wait for them
+     * @param onBehind gets the relays that did not prefetch these bytes. They have yet to fetch them, so the pull
+     *     should not wait for them
      */
     ResumableFile receive(FileEntry entry, Consumer<Set<NodeId>> onBehind) throws StorageException {
         boolean mayHavePrefetch = !open.isEmpty() && entry.sizeBytes() >= PrefixDigests.CHUNK_BYTES;

@@ -16,8 +16,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Has the store rename kept files to their paths, in one switch. The workers that fetch do not publish, because the files of a change must appear
- * together, and many files can share one fsync. Blocks on the disk, and has no state.
+ * Has the store rename kept files to their paths, in one switch. The workers that fetch do not publish, because the
+ * files of a change must appear together, and many files can share one fsync. Blocks on the disk, and has no state.
  */
 final class PublishWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PublishWorker.class);
@@ -51,7 +51,10 @@ final class PublishWorker {
         run(entries, List.of(), () -> files.publish(entries), report);
     }
 
-    /** Publishes the files of a change and removes its deleted ones, all or none. Calls {@code report} once, whatever happens. */
+    /**
+     * Publishes the files of a change and removes its deleted ones, all or none. Calls {@code report} once, whatever
+     * happens.
+     */
     void publish(PendingChanges.State change, Consumer<Result> report) {
         List<FileEntry> entries = change.files();
         List<FilePath> deleted = change.removed();

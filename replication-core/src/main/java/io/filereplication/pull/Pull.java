@@ -18,7 +18,8 @@ final class Pull {
      * Waits in the {@link PullQueue} for a worker.
      *
      * @param turn lower numbers are served first
-     * @param startsAt the first peer to try, if it is known: the requester of a hold, or the peer that a worker has resolved
+     * @param startsAt the first peer to try, if it is known: the requester of a hold, or the peer that a worker has
+     *     resolved
      * @param hold the request, if the purpose is {@link Job.Purpose#HOLD}
      */
     record Queued(
@@ -59,7 +60,8 @@ final class Pull {
     /**
      * The file is known to be missing.
      *
-     * @param foundByScan true if a scan found this version missing, or an older one that it replaced. Readiness waits for such files
+     * @param foundByScan true if a scan found this version missing, or an older one that it replaced. Readiness waits
+     *     for such files
      * @param isInherited true if the pull of an older version has ended without publishing it
      */
     record Missing(long sinceNanos, boolean foundByScan, boolean isInherited) {

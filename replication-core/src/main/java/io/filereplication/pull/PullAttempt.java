@@ -38,11 +38,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer after another, and
- * ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the message.
+ * One attempt to get the bytes of a file. The attempt checks this node's disk, requests the missing bytes from one peer
+ * after another, and ends with a {@link Verdict}. Its decisions depend on the kind of an exception, never on the
+ * message.
  *
- * <p>A checksum mismatch ends the attempt, and the next one starts at another peer. Going on quietly with the next peer would hide an
- * integrity problem.
+ * <p>A checksum mismatch ends the attempt, and the next one starts at another peer. Going on quietly with the next peer
+ * would hide an integrity problem.
  *
  * <p>Used by one thread at a time: another worker may keep the complete file. Blocks on the disk and the network.
  */
@@ -146,7 +147,10 @@ final class PullAttempt {
         }
     }
 
-    /** Opens the partial file, with the chunks that a prefetch or earlier attempts have left. Ends the attempt if no byte is missing. */
+    /**
+     * Opens the partial file, with the chunks that a prefetch or earlier attempts have left. Ends the attempt if no
+     * byte is missing.
+     */
     void openPartial(Prefetches prefetches) throws InterruptedException {
         if (hasEnded()) {
             return;
@@ -387,7 +391,10 @@ final class PullAttempt {
         }
     }
 
-    /** Returns true if the fetch has not really failed: a review has found a better source, or the relay has not begun yet. */
+    /**
+     * Returns true if the fetch has not really failed: a review has found a better source, or the relay has not begun
+     * yet.
+     */
     private boolean staysInChain(Relaying chain, NodeId peer, FetchOutcome.Failed failure) {
         FetchException.Kind kind = failure.reason().kind();
         if (kind == FetchException.Kind.CANCELLED && chain.hasBetterSource()) {
@@ -486,7 +493,10 @@ final class PullAttempt {
         return verdict != null;
     }
 
-    /** Returns true if the partial file has all bytes, and they are verified. The worker must now keep it, and call {@link #onKept}. */
+    /**
+     * Returns true if the partial file has all bytes, and they are verified. The worker must now keep it, and call
+     * {@link #onKept}.
+     */
     boolean isComplete() {
         return verdict == Verdict.KEPT;
     }

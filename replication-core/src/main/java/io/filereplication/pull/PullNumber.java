@@ -3,8 +3,8 @@ package io.filereplication.pull;
 import java.util.Locale;
 
 /**
- * The statistics that a puller reports, each with its meaning and alerting advice. Ages are in milliseconds, and points in time are in
- * milliseconds since the epoch. 1 means yes. Later versions may add constants.
+ * The statistics that a puller reports, each with its meaning and alerting advice. Ages are in milliseconds, and points
+ * in time are in milliseconds since the epoch. 1 means yes. Later versions may add constants.
  */
 public enum PullNumber {
     MISSING(false, "Missing files on this node", "Investigate if it does not fall for minutes"),

@@ -31,8 +31,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Does the I/O of a {@link Job}: makes a {@link PullAttempt} for each file, makes the complete files durable, and reports a result for each. It
- * changes no state of a pull. Runs on several threads at once, and blocks on the disk and the network.
+ * Does the I/O of a {@link Job}: makes a {@link PullAttempt} for each file, makes the complete files durable, and
+ * reports a result for each. It changes no state of a pull. Runs on several threads at once, and blocks on the disk and
+ * the network.
  */
 final class PullWorker {
     private static final Logger LOG = LoggerFactory.getLogger(PullWorker.class);
@@ -203,8 +204,8 @@ final class PullWorker {
     }
 
     /**
-     * Promises the kept files that a member has requested, and adds the responses to their results. If the promise waited
-     * for the member's next request, the collector could delete the file first.
+     * Promises the kept files that a member has requested, and adds the responses to their results. If the promise
+     * waited for the member's next request, the collector could delete the file first.
      */
     private List<Result> promiseRequested(List<Result> results) {
         List<FileEntry> requested = results.stream()

@@ -43,14 +43,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Replicates every registered file to this node and removes deleted files. The plugin has one puller for each group. A program with its own
- * transport creates one with {@link #open open}.
+ * Replicates every registered file to this node and removes deleted files. The plugin has one puller for each group. A
+ * program with its own transport creates one with {@link #open open}.
  *
- * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged} may be called on the
- * apply thread and under Ratis's locks: they never block and do no I/O.
+ * <p><b>Threads:</b> thread-safe. The {@link ManifestListener} methods, {@link #enqueue} and {@link #topologyChanged}
+ * may be called on the apply thread and under Ratis's locks: they never block and do no I/O.
  *
- * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the memory. Files that
- * do not fit are counted as deferred, and a later scan finds them.
+ * <p><b>Durability:</b> a file counts as present once it is verified, fsynced and renamed. The configuration bounds the
+ * memory. Files that do not fit are counted as deferred, and a later scan finds them.
  */
 public final class Puller implements ManifestListener, StoreHost.Wanted, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Puller.class);
@@ -86,7 +86,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     private final CatchUpScan scan;
     private final Scrub scrub;
 
-    /** Creates a puller that does nothing before {@link #start()}. The puller does not close the objects that it is given. */
+    /**
+     * Creates a puller that does nothing before {@link #start()}. The puller does not close the objects that it is
+     * given.
+     */
     @Internal
     public Puller(PullerConfig config, ManifestView manifest, PullStore files, PullerPeers peers, PullerHost host) {
         this.manifest = manifest;
@@ -124,8 +127,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Opens the directory {@code root}, and creates a puller that keeps the files of {@code manifest} there. Add the puller to the listeners
-     * of the manifest, and then call {@link #start()}. Closing the puller releases the directory, and does not close {@code fetcher}.
+     * Opens the directory {@code root}, and creates a puller that keeps the files of {@code manifest} there. Add the
+     * puller to the listeners of the manifest, and then call {@link #start()}. Closing the puller releases the
+     * directory, and does not close {@code fetcher}.
      *
      * <p>The directory has its own trash with the default limits. If the directory is newer than the manifest or
      * belongs to another history, for example after a recovery of the group, the puller stops removing files, and
@@ -205,8 +209,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Starts the puller. The manifest must be current by now, because the puller removes the files that the manifest lacks.
-     * Idempotent; returns at once.
+     * Starts the puller. The manifest must be current by now, because the puller removes the files that the manifest
+     * lacks. Idempotent; returns at once.
      *
      * @throws IllegalStateException after {@link #close()}
      */
@@ -222,8 +226,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Cancels running fetches and waits for the workers, at most 30 s. Partial files stay on disk for the
-     * next start. Holds no lock while it waits. Idempotent, and safe before {@link #start()}.
+     * Cancels running fetches and waits for the workers, at most 30 s. Partial files stay on disk for the next start.
+     * Holds no lock while it waits. Idempotent, and safe before {@link #start()}.
      */
     @Override
     public void close() {
@@ -339,9 +343,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Queues a pull of {@code entry}, unless the file is here, already queued, or unwanted. If it is unwanted, an older copy at its path is
-     * removed. Never blocks, no I/O, constant time. Does nothing before this process's writer session is open: the first scan finds the
-     * files that are registered then.
+     * Queues a pull of {@code entry}, unless the file is here, already queued, or unwanted. If it is unwanted, an older
+     * copy at its path is removed. Never blocks, no I/O, constant time. Does nothing before this process's writer
+     * session is open: the first scan finds the files that are registered then.
      */
     public void enqueue(FileEntry entry) {
         owner.post(() -> pulls.onRegistered(entry));
@@ -361,7 +365,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         owner.work(() -> parts.waiters().paths().forEach(this::endOutdatedPuts));
     }
 
-    /** Sets whether new log entries reach this node and its disk; initially true. While they do not, {@link #fullyCaughtUp} is false. */
+    /**
+     * Sets whether new log entries reach this node and its disk; initially true. While they do not,
+     * {@link #fullyCaughtUp} is false.
+     */
     @Internal
     public void followsLog(boolean now) {
         readiness.followsLog(now);
@@ -403,8 +410,8 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     // Requests from the application, readers and peers.
 
     /**
-     * Starts a new scan of the manifest. Requests during a scan, or before the first one, are merged into one scan. Waiting files are
-     * retried at once, because the caller may have freed disk space. Never blocks.
+     * Starts a new scan of the manifest. Requests during a scan, or before the first one, are merged into one scan.
+     * Waiting files are retried at once, because the caller may have freed disk space. Never blocks.
      */
     public void runCatchUp() {
         owner.post(() -> {
@@ -431,9 +438,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Starts no more pulls until {@link #resume()}; a restart also ends the pause. Running pulls continue, files whose bytes are here are
-     * published, and deleted files are removed. All other files wait in the queue or for the next scan. The pause does not count as an
-     * attempt. Never blocks.
+     * Starts no more pulls until {@link #resume()}; a restart also ends the pause. Running pulls continue, files whose
+     * bytes are here are published, and deleted files are removed. All other files wait in the queue or for the next
+     * scan. The pause does not count as an attempt. Never blocks.
      */
     public void pause() {
         if (owner.call(() -> pulls.setPaused(true))) {
@@ -482,9 +489,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Completes with the entry when {@code path} has a file of version {@code atLeast} or newer on this node. Fails only at
-     * {@link #close()}; to stop waiting, cancel the future or give it a timeout. The future completes on a worker that also pulls, so its
-     * callbacks must not block. An application uses {@code FileReplication.awaitLocal}, or {@code thenApplyAsync} with its own executor.
+     * Completes with the entry when {@code path} has a file of version {@code atLeast} or newer on this node. Fails
+     * only at {@link #close()}; to stop waiting, cancel the future or give it a timeout. The future completes on a
+     * worker that also pulls, so its callbacks must not block. An application uses {@code FileReplication.awaitLocal},
+     * or {@code thenApplyAsync} with its own executor.
      */
     public CompletableFuture<FileEntry> awaitLocal(FilePath path, Lsn atLeast) {
         CompletableFuture<FileEntry> future = parts.waiters().await(path, atLeast);
@@ -495,7 +503,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         return future;
     }
 
-    /** Like {@link #awaitLocal} for an entry that is applied here. Also completes if it is replaced, deleted or excluded before it is published. */
+    /**
+     * Like {@link #awaitLocal} for an entry that is applied here. Also completes if it is replaced, deleted or excluded
+     * before it is published.
+     */
     @Internal
     public CompletableFuture<FileEntry> awaitPut(FileEntry entry) {
         CompletableFuture<FileEntry> future = parts.waiters().await(entry);
@@ -521,7 +532,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         return now != null && now.version().equals(put.version()) && wants(now);
     }
 
-    /** Like {@link #awaitLocal}, but does not trust the journal: the file is hashed first, and pulled again if it is damaged. */
+    /**
+     * Like {@link #awaitLocal}, but does not trust the journal: the file is hashed first, and pulled again if it is
+     * damaged.
+     */
     @Internal
     public CompletableFuture<FileEntry> awaitVerified(FileEntry entry) {
         CompletableFuture<FileEntry> future = parts.waiters().await(entry.path(), entry.contentLsn());
@@ -529,7 +543,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         return future;
     }
 
-    /** Pulls the file of {@code entry} before all files that wait in the queue, unless its bytes are here or it is unwanted. Never blocks. */
+    /**
+     * Pulls the file of {@code entry} before all files that wait in the queue, unless its bytes are here or it is
+     * unwanted. Never blocks.
+     */
     @Internal
     public void hurry(FileEntry entry) {
         owner.post(() -> {
@@ -541,9 +558,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Fetches files that {@code requester} is about to register, and promises to hold them until the current round of the manifest is over.
-     * Blocks until the small files are here. Larger files are fetched in the background, and the requester repeats its request. While
-     * pulling is paused, the response is always busy.
+     * Fetches files that {@code requester} is about to register, and promises to hold them until the current round of
+     * the manifest is over. Blocks until the small files are here. Larger files are fetched in the background, and the
+     * requester repeats its request. While pulling is paused, the response is always busy.
      *
      * @return a response for each file, in order
      */
@@ -566,17 +583,20 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
 
     // State and statistics.
 
-    /** Returns true once this process's writer session is open. Until then the manifest may be older than the files, and nothing is pulled. */
+    /**
+     * Returns true once this process's writer session is open. Until then the manifest may be older than the files, and
+     * nothing is pulled.
+     */
     @Internal
     public boolean isPulling() {
         return life.get() == Life.OPEN;
     }
 
     /**
-     * Returns true if this process has applied everything that was committed before it started, and every file that the first scan found
-     * missing is here. An installed snapshot makes this false until a new scan has finished and its files are here. Ordinary pulls do not.
-     * False while the node does not follow the log, and while a complete file cannot be renamed to its path.
-     * Lock-free.
+     * Returns true if this process has applied everything that was committed before it started, and every file that the
+     * first scan found missing is here. An installed snapshot makes this false until a new scan has finished and its
+     * files are here. Ordinary pulls do not. False while the node does not follow the log, and while a complete file
+     * cannot be renamed to its path. Lock-free.
      */
     public boolean fullyCaughtUp() {
         return readiness.isReady();
@@ -593,8 +613,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
     }
 
     /**
-     * Returns true if the published files reflect only complete changes. False while this node catches up after its start or an installed
-     * snapshot, and while the disk has too little space for both the old and the new files of a change. Lock-free.
+     * Returns true if the published files reflect only complete changes. False while this node catches up after its
+     * start or an installed snapshot, and while the disk has too little space for both the old and the new files of a
+     * change. Lock-free.
      */
     public boolean showsWholeChanges() {
         return readiness.showsWholeChanges();
@@ -610,7 +631,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
         }));
     }
 
-    /** Returns 0 unless files are being published or removed, and otherwise a number that changes with each such step. */
+    /**
+     * Returns 0 unless files are being published or removed, and otherwise a number that changes with each such step.
+     */
     @Internal
     public long switching() {
         return owner.read(() -> pulls.publishing.job() + removals.slot.job());
@@ -639,7 +662,10 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
                 .toList());
     }
 
-    /** The reason why this node currently removes no files, if there is one: for example, the files are newer than the manifest. */
+    /**
+     * The reason why this node currently removes no files, if there is one: for example, the files are newer than the
+     * manifest.
+     */
     public Optional<String> problem() {
         return Optional.ofNullable(files.distrust());
     }

@@ -10,8 +10,9 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The settings of a puller. Begin with {@link #defaults()}. A missing node id or a number out of range is an {@link
- * IllegalArgumentException} that names it. The plugin takes the values from {@code FileReplicationConfigKeys}, which describes those that are not listed here.
+ * The settings of a puller. Begin with {@link #defaults()}. A missing node id or a number out of range is an
+ * {@link IllegalArgumentException} that names it. The plugin takes the values from {@code FileReplicationConfigKeys},
+ * which describes those that are not listed here.
  *
  * @param group the group of these files. {@link Puller#open} needs it
  * @param timings receives the duration of each step of a pull
@@ -19,7 +20,8 @@ import org.jspecify.annotations.Nullable;
  * @param waitingSize how many pulls may wait for a retry. A later scan finds the rest
  * @param maxBackoff the longest pause between attempts
  * @param maxFailedBackoff the longest pause after a pull counts as failed
- * @param progressTimeout the longest time without progress in a fetch. The fetcher must apply it, because the puller does not
+ * @param progressTimeout the longest time without progress in a fetch. The fetcher must apply it, because the puller
+ *     does not
  */
 public record PullerConfig(
         NodeId selfNodeId,
@@ -39,7 +41,10 @@ public record PullerConfig(
         boolean unavailableBlocksReadiness,
         Duration scrubInterval,
         long scrubBytesPerSecond) {
-    /** Threads for background work: the owner, publishing, the scan, verification, removals, scrub, member changes, announcements, and fsyncs of files that grow. */
+    /**
+     * Threads for background work: the owner, publishing, the scan, verification, removals, scrub, member changes,
+     * announcements, and fsyncs of files that grow.
+     */
     public static final int BACKGROUND_THREADS = 9;
 
     public PullerConfig {

@@ -12,14 +12,15 @@ import java.util.random.RandomGenerator;
 /**
  * The services that the surrounding process provides to a puller.
  *
- * @param opened completes when this node has applied the log entry that opens this process's writer session. Then the manifest shows
- *     everything that was committed before this process started, and proposals of earlier processes of this node can no longer take effect.
- *     Until then the puller publishes and removes nothing. May complete on the apply thread. Never fails; if the node closes first, it
- *     never completes
+ * @param opened completes when this node has applied the log entry that opens this process's writer session. Then the
+ *     manifest shows everything that was committed before this process started, and proposals of earlier processes of
+ *     this node can no longer take effect. Until then the puller publishes and removes nothing. May complete on the
+ *     apply thread. Never fails; if the node closes first, it never completes
  * @param events the application's event listener
- * @param eventThread runs the calls of {@code events}, which may block forever, so it must not use the scheduler's threads. Accepts every
- *     task until the puller is closed
- * @param scheduler runs all work of the puller. It needs {@link PullerConfig#threads()} workers. The puller does not close it
+ * @param eventThread runs the calls of {@code events}, which may block forever, so it must not use the scheduler's
+ *     threads. Accepts every task until the puller is closed
+ * @param scheduler runs all work of the puller. It needs {@link PullerConfig#threads()} workers. The puller does not
+ *     close it
  * @param wallClock used only for times in the statistics, and to decide when a scrub is due after a restart
  * @param random for jitter. Need not be thread-safe if it has no other user
  */

@@ -74,7 +74,10 @@ final class Pulls {
     static final int MAX_HOLDS = 16_384;
 
     private static final int MAX_FILES_PER_SWITCH = 1_000;
-    /** After more than this many tries without disk space for a file, the other files of its change no longer wait for it. */
+    /**
+     * After more than this many tries without disk space for a file, the other files of its change no longer wait for
+     * it.
+     */
     private static final int MAX_TRIES_WITHOUT_SPACE = 3;
 
     private static final Duration CHANGE_RETRY_PAUSE = Duration.ofSeconds(1);
@@ -93,7 +96,10 @@ final class Pulls {
     private final PullWorker worker;
     private final PublishWorker publisher;
 
-    /** The pulls of each path. There are several if a change or a view needs an older version. A list is replaced, never changed. */
+    /**
+     * The pulls of each path. There are several if a change or a view needs an older version. A list is replaced, never
+     * changed.
+     */
     private final Map<FilePath, List<Pull>> byPath = new LinkedHashMap<>();
 
     // The pulls by state. Only become() changes these.
@@ -114,7 +120,10 @@ final class Pulls {
     private CompletableFuture<Void> atRest = CompletableFuture.completedFuture(null);
 
     private enum Life {
-        /** The manifest may be older than the files. Nothing is queued, so the replay fetches no file that a later entry deletes. */
+        /**
+         * The manifest may be older than the files. Nothing is queued, so the replay fetches no file that a later entry
+         * deletes.
+         */
         REPLAYING,
         /** This process's writer session is open. Pulls are queued, but no fetch starts yet. */
         QUEUEING,
@@ -143,7 +152,10 @@ final class Pulls {
 
     // Step 1: a pull is created.
 
-    /** The log has registered {@code entry}, or a caller wants it. If the filter excludes the file, an older copy is removed. */
+    /**
+     * The log has registered {@code entry}, or a caller wants it. If the filter excludes the file, an older copy is
+     * removed.
+     */
     void onRegistered(FileEntry entry) {
         PublishedFile file = files.published(entry.path());
         if (file != null && file.isOlderThan(entry)) {
@@ -329,7 +341,9 @@ final class Pulls {
         return hold;
     }
 
-    /** Drops the waiting holds for which no put waits any more, if their line has no capacity for {@code count} more. */
+    /**
+     * Drops the waiting holds for which no put waits any more, if their line has no capacity for {@code count} more.
+     */
     void makeRoomForHolds(int count) {
         long now = parts.nanoTime();
         dropHolds(line -> line.size() + count > MAX_HOLDS, hold -> !hold.isAwaited(now));
@@ -433,7 +447,9 @@ final class Pulls {
         return new Job(purpose, items);
     }
 
-    /** On a worker: does the I/O of the job. The worker posts {@link #onResult} for each file as soon as it is known. */
+    /**
+     * On a worker: does the I/O of the job. The worker posts {@link #onResult} for each file as soon as it is known.
+     */
     void run(@Nullable Started started) throws InterruptedException {
         if (started != null) {
             try {
@@ -714,7 +730,10 @@ final class Pulls {
 
     // Step 5: a failed pull is retried.
 
-    /** Counts an attempt, and retries with exponential backoff. When the attempts are used up, the retries go on with longer pauses. */
+    /**
+     * Counts an attempt, and retries with exponential backoff. When the attempts are used up, the retries go on with
+     * longer pauses.
+     */
     private void retry(Pull pull, String reason) {
         markMissing(pull, false);
         pull.findings = pull.findings.skippingPath(false);

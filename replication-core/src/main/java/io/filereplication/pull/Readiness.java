@@ -125,7 +125,10 @@ final class Readiness {
         return summary.completed();
     }
 
-    /** The log index up to which every file of the manifest is here. The manifest's index advances only after its listeners were called. */
+    /**
+     * The log index up to which every file of the manifest is here. The manifest's index advances only after its
+     * listeners were called.
+     */
     long caughtUpIndex() {
         long applied = manifest.appliedIndex();
         boolean isCurrent = manifest.isSettled() && waitingSnapshots.get() == 0;
@@ -140,7 +143,10 @@ final class Readiness {
         parts.owner().post(this::publish);
     }
 
-    /** Posts the event of a change. {@link #caughtUpIndex} stays below that change until the event has run. On the apply thread. */
+    /**
+     * Posts the event of a change. {@link #caughtUpIndex} stays below that change until the event has run. On the apply
+     * thread.
+     */
     void postChange(Runnable event) {
         if (!parts.owner().isClosed()) {
             waitingChanges.add(manifest.appliedIndex());

@@ -13,8 +13,9 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tracks which relay an attempt fetches from. Carries out the decisions of {@link Chain} and {@link Races}: waits for a relay to begin, and probes
- * other members on a second worker while the attempt fetches. The attempts of a batch share one {@link Review}.
+ * Tracks which relay an attempt fetches from. Carries out the decisions of {@link Chain} and {@link Races}: waits for a
+ * relay to begin, and probes other members on a second worker while the attempt fetches. The attempts of a batch share
+ * one {@link Review}.
  *
  * <p>Used by the thread of the attempt.
  */

@@ -13,8 +13,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The queue of paths whose file may have to be removed, because the manifest has no entry there, or one that is not wanted here. The store
- * checks the manifest again and removes many files at once. Only the {@link Owner} uses this class.
+ * The queue of paths whose file may have to be removed, because the manifest has no entry there, or one that is not
+ * wanted here. The store checks the manifest again and removes many files at once. Only the {@link Owner} uses this
+ * class.
  */
 final class RemovalQueue {
     private static final Logger LOG = LoggerFactory.getLogger(RemovalQueue.class);

@@ -15,12 +15,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One comparison of the disk with the manifest, one page at a time. It finds superfluous files, and then missing ones, with one {@link Search} for
- * small files and one for large files.
+ * One comparison of the disk with the manifest, one page at a time. It finds superfluous files, and then missing ones,
+ * with one {@link Search} for small files and one for large files.
  *
- * <p>After a start or an installed snapshot, the entire difference becomes one change, so readers see the old files until all new ones are
- * here. Publishing new files at once would show the output of a compaction beside its inputs. Files appear one by one in three cases: this
- * node has published nothing yet, too many paths differ, or the change takes longer than {@link #CATCH_UP_CHANGE_TIMEOUT}.
+ * <p>After a start or an installed snapshot, the entire difference becomes one change, so readers see the old files
+ * until all new ones are here. Publishing new files at once would show the output of a compaction beside its inputs.
+ * Files appear one by one in three cases: this node has published nothing yet, too many paths differ, or the change
+ * takes longer than {@link #CATCH_UP_CHANGE_TIMEOUT}.
  *
  * <p>Used by one thread at a time. {@link #step} blocks on the disk.
  */
@@ -207,7 +208,10 @@ final class ScanPass {
         return new Superfluous(superfluous(page, true));
     }
 
-    /** Reads the manifest in path order, for the missing small files or the missing large files. Each kind waits for capacity on its own. */
+    /**
+     * Reads the manifest in path order, for the missing small files or the missing large files. Each kind waits for
+     * capacity on its own.
+     */
     private final class Search {
         private final boolean isSmall;
         private @Nullable FilePath last;
@@ -223,7 +227,10 @@ final class ScanPass {
             return !isDone && (!isWaiting || capacity > 0);
         }
 
-        /** Checks one page of the manifest, or less if {@code capacity} files are missing. Returns the number of entries that it checked. */
+        /**
+         * Checks one page of the manifest, or less if {@code capacity} files are missing. Returns the number of entries
+         * that it checked.
+         */
         int scanPage(int capacity, List<FileEntry> missing, List<FileEntry> here) {
             if (!canProceed(capacity)) {
                 return 0;

@@ -7,11 +7,12 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides when the next scan is due: on request, periodically, soon after the queue was full, and some time after a failed pull or removal was
- * dropped from memory. Requests during a scan are coalesced into one more scan. Only the {@link Owner} uses this class.
+ * Decides when the next scan is due: on request, periodically, soon after the queue was full, and some time after a
+ * failed pull or removal was dropped from memory. Requests during a scan are coalesced into one more scan. Only the
+ * {@link Owner} uses this class.
  *
- * <p>A scan that only looks for deferred files trusts the journal, as a registration does. Otherwise each burst would cost a stat of every
- * published file, while the workers have nothing to do.
+ * <p>A scan that only looks for deferred files trusts the journal, as a registration does. Otherwise each burst would
+ * cost a stat of every published file, while the workers have nothing to do.
  */
 final class ScanSchedule {
     /** The kind of scan that is due. A later constant takes precedence over an earlier one. */
@@ -73,8 +74,8 @@ final class ScanSchedule {
     }
 
     /**
-     * Requests a scan for files that did not fit into the queue. The scan starts after a short pause, which is at least as long as the last scan
-     * took. So a node that is always behind spends at most half of a thread on scans.
+     * Requests a scan for files that did not fit into the queue. The scan starts after a short pause, which is at least
+     * as long as the last scan took. So a node that is always behind spends at most half of a thread on scans.
      *
      * @param withDisk true if the journal may still list a file that another program has changed or deleted
      */

@@ -15,11 +15,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Hashes every published file again at long intervals and a limited rate. A damaged file is pulled again from peers, also on its origin.
- * Runs on one worker at a time, which hashes one file.
+ * Hashes every published file again at long intervals and a limited rate. A damaged file is pulled again from peers,
+ * also on its origin. Runs on one worker at a time, which hashes one file.
  *
- * <p>The start time and the progress of a scrub survive restarts, so a node that restarts every day still scrubs all its files. The very
- * first scrub begins at a random moment within a seventh of the interval.
+ * <p>The start time and the progress of a scrub survive restarts, so a node that restarts every day still scrubs all
+ * its files. The very first scrub begins at a random moment within a seventh of the interval.
  */
 final class Scrub {
     private static final Logger LOG = LoggerFactory.getLogger(Scrub.class);
@@ -172,7 +172,10 @@ final class Scrub {
                 && registered.hasContentOf(entry);
     }
 
-    /** Returns true if the file is as it was published. An unreadable file counts as damaged, unless this thread was interrupted. */
+    /**
+     * Returns true if the file is as it was published. An unreadable file counts as damaged, unless this thread was
+     * interrupted.
+     */
     private boolean isIntact(FileEntry entry) throws StorageException, InterruptedException {
         try {
             return files.verify(entry, config.scrubBytesPerSecond()) == PullStore.Presence.HERE;
@@ -186,7 +189,8 @@ final class Scrub {
     }
 
     /**
-     * The progress of the last scrub. The text form has one of three formats. The number is the start time in milliseconds since the epoch.
+     * The progress of the last scrub. The text form has one of three formats. The number is the start time in
+     * milliseconds since the epoch.
      *
      * <pre>
      *   1700000000000 begun
@@ -207,7 +211,10 @@ final class Scrub {
             return begunMillis + " " + (finished ? FINISHED : last == null ? BEGUN : AFTER + last.value());
         }
 
-        /** Returns null if there is no text or this build does not understand it. Then the node behaves as if it had never been scrubbed. */
+        /**
+         * Returns null if there is no text or this build does not understand it. Then the node behaves as if it had
+         * never been scrubbed.
+         */
         static @Nullable Progress parse(@Nullable String text) {
             int space = text == null ? -1 : text.indexOf(' ');
             if (text == null || space < 0) {

@@ -12,7 +12,10 @@ import java.nio.ByteBuffer;
  */
 @FunctionalInterface
 public interface AnswerChannel {
-    /** Sends the remaining bytes of {@code message} as one message. The position of {@code message} is unspecified afterwards. */
+    /**
+     * Sends the remaining bytes of {@code message} as one message. The position of {@code message} is unspecified
+     * afterwards.
+     */
     void send(ByteBuffer message) throws IOException;
 
     /**

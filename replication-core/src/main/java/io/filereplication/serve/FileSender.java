@@ -34,7 +34,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Sends or rejects each file of an admitted request. Thread-safe; blocks on the disk, the peer and the bandwidth limit.
  *
- * <p>Files are read, not mapped. Mapping would save a copy, 0.3 s per GiB, but the JVM crashes if another program truncates a mapped file.
+ * <p>Files are read, not mapped. Mapping would save a copy, 0.3 s per GiB, but the JVM crashes if another program
+ * truncates a mapped file.
  */
 final class FileSender {
     private static final Logger LOG = LoggerFactory.getLogger(FileSender.class);
@@ -189,7 +190,10 @@ final class FileSender {
         return null;
     }
 
-    /** Returns the digest of the bytes before {@code offset}, or null if they do not arrive. A peer that is now before this node in the chain must not wait. */
+    /**
+     * Returns the digest of the bytes before {@code offset}, or null if they do not arrive. A peer that is now before
+     * this node in the chain must not wait.
+     */
     private @Nullable Sha256 awaitVerified(NodeId peer, Arrival.Reader file, long offset)
             throws IOException, StorageException {
         Arrival arrival = file.arrival();
@@ -197,7 +201,10 @@ final class FileSender {
         return file.digestUpTo(offset);
     }
 
-    /** Fills {@code data} with verified bytes from {@code at}. Returns false if they were withdrawn, or do not reach the disk. */
+    /**
+     * Fills {@code data} with verified bytes from {@code at}. Returns false if they were withdrawn, or do not reach the
+     * disk.
+     */
     private boolean awaitWritten(Arrival.Reader file, ByteBuffer data, long at) throws IOException, StorageException {
         await(
                 file.arrival(),
@@ -217,7 +224,10 @@ final class FileSender {
         boolean holds() throws StorageException;
     }
 
-    /** Checks {@code condition} after each change of the file and after {@code maxPause}, until it holds or the relay times out. */
+    /**
+     * Checks {@code condition} after each change of the file and after {@code maxPause}, until it holds or the relay
+     * times out.
+     */
     private void await(Arrival file, Condition condition, Duration maxPause) throws IOException, StorageException {
         Deadline idle = new Deadline(scheduler, RELAY_TIMEOUT);
         for (var change = file.nextChange(); !condition.holds() && !idle.isOver(); change = file.nextChange()) {
@@ -232,7 +242,10 @@ final class FileSender {
         }
     }
 
-    /** Fills {@code data} with the file's bytes from {@code at}. Returns false if the file is shorter than expected or cannot be read. */
+    /**
+     * Fills {@code data} with the file's bytes from {@code at}. Returns false if the file is shorter than expected or
+     * cannot be read.
+     */
     private boolean readFully(NodeId peer, WantedRange wanted, OpenFile file, ByteBuffer data, long at)
             throws InterruptedIOException {
         try {

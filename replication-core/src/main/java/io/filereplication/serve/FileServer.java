@@ -74,8 +74,8 @@ public final class FileServer implements AutoCloseable {
      * Creates a server for the files of a group, without sessions.
      *
      * @param members the nodes that may request files
-     * @param verifySoon queues a registered file for hashing, because its copy is unverified or a peer got bad bytes from it. Returns false
-     *     if this node does not need the file. Must not block
+     * @param verifySoon queues a registered file for hashing, because its copy is unverified or a peer got bad bytes
+     *     from it. Returns false if this node does not need the file. Must not block
      * @param capacity shared by the servers of all groups on this node
      * @param random cryptographically strong and thread-safe ({@link java.security.SecureRandom})
      */
@@ -398,8 +398,8 @@ public final class FileServer implements AutoCloseable {
     @FunctionalInterface
     public interface Holder {
         /**
-         * Promises to hold these files. Fetches missing small files from {@code requester} first, and larger ones in the
-         * background. Blocks on the network and the disk.
+         * Promises to hold these files. Fetches missing small files from {@code requester} first, and larger ones in
+         * the background. Blocks on the network and the disk.
          *
          * @param awaitsLargeFiles true if the response should wait a moment for the larger files too
          * @return a result for each file, in order

@@ -132,7 +132,10 @@ public final class ServeCapacity {
         return unserved.sum();
     }
 
-    /** Returns the number of threads that must call the servers: one for each permit, so that no response waits for a thread. */
+    /**
+     * Returns the number of threads that must call the servers: one for each permit, so that no response waits for a
+     * thread.
+     */
     public static int threads(ServeConfig config) {
         return config.maxTransfers()
                 + config.maxSmallTransfers()

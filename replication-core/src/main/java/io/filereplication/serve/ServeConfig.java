@@ -21,8 +21,8 @@ public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmal
     static final Duration WAIT_INTERVAL = Duration.ofSeconds(1);
 
     /**
-     * By default a peer has five workers with two requests in flight each. Each request must get at least a rejection, because a peer
-     * avoids a silent node for 30 s, and a busy one only for 2 s.
+     * By default a peer has five workers with two requests in flight each. Each request must get at least a rejection,
+     * because a peer avoids a silent node for 30 s, and a busy one only for 2 s.
      */
     private static final int MIN_REFUSALS_PER_PEER = 10;
     /** Enough that one peer cannot take all permits. */

@@ -61,8 +61,8 @@ public record ServeStats(
     }
 
     /**
-     * All numbers except those of single peers, under their documented names and in the documented order. Unmodifiable. Kinds
-     * and reasons that never occurred have the value 0.
+     * All numbers except those of single peers, under their documented names and in the documented order. Unmodifiable.
+     * Kinds and reasons that never occurred have the value 0.
      */
     public Map<String, Long> toMap() {
         Map<String, Long> map = new LinkedHashMap<>();

@@ -7,11 +7,11 @@ import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 
 /**
- * A pool of direct buffers, each for one chunk with its headers. The pool keeps as many buffers as were ever used at once.
- * Thread-safe.
+ * A pool of direct buffers, each for one chunk with its headers. The pool keeps as many buffers as were ever used at
+ * once. Thread-safe.
  *
- * <p>No buffer is left to the garbage collector, which may not run before the direct memory is exhausted. The buffers of
- * a closed pool, and those of failed sends, become spares for any pool of the process.
+ * <p>No buffer is left to the garbage collector, which may not run before the direct memory is exhausted. The buffers
+ * of a closed pool, and those of failed sends, become spares for any pool of the process.
  */
 final class TransferBuffers {
     /** Space for the frame of one chunk and many short messages. */

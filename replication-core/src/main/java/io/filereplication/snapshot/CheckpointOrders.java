@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Orders a checkpoint from one member, because a checkpoint is expensive. An <i>order</i> is a request for offers with the lease
- * {@link Lease#withOrder}. A member accepts it by repeating the lease as its only offer.
+ * Orders a checkpoint from one member, because a checkpoint is expensive. An <i>order</i> is a request for offers with
+ * the lease {@link Lease#withOrder}. A member accepts it by repeating the lease as its only offer.
  *
  * <p>Used by one thread at a time. {@link CheckpointSource} is the other end.
  */

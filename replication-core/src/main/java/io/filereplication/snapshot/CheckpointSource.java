@@ -27,8 +27,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves snapshots that exist only on demand. When a member orders one (see {@link CheckpointOrders}), the database writes a
- * <i>checkpoint</i>, and the store offers it to all members. The store is emptied when no member needs a snapshot any more.
+ * Serves snapshots that exist only on demand. When a member orders one (see {@link CheckpointOrders}), the database
+ * writes a <i>checkpoint</i>, and the store offers it to all members. The store is emptied when no member needs a
+ * snapshot any more.
  *
  * <p>Thread-safe. Uses one worker of its scheduler at a time.
  */
@@ -81,7 +82,8 @@ public final class CheckpointSource implements SnapshotSource {
      * Creates a source that deletes nothing before {@link #start}.
      *
      * @param isReceiving returns true while this node needs the store for a download of its own. Must not block
-     * @param directory for the checkpoint that is being written, on the file system of the store. Its content is deleted
+     * @param directory for the checkpoint that is being written, on the file system of the store. Its content is
+     *     deleted
      */
     public CheckpointSource(
             SnapshotStore store,
@@ -101,7 +103,10 @@ public final class CheckpointSource implements SnapshotSource {
         this.keepUntilNanos = declineUntilNanos + (store.hasSnapshots() ? RESTART_TIMEOUT.toNanos() : 0);
     }
 
-    /** Deletes an incomplete checkpoint of an earlier process, and from now on the snapshots that nobody needs. Call it before serving. */
+    /**
+     * Deletes an incomplete checkpoint of an earlier process, and from now on the snapshots that nobody needs. Call it
+     * before serving.
+     */
     public void start() throws IOException {
         Trees.delete(directory);
         scheduler.executeAfter(SWEEP_INTERVAL, this::sweep);
@@ -136,7 +141,10 @@ public final class CheckpointSource implements SnapshotSource {
         }
     }
 
-    /** Returns false to decline. The member repeats its order until a useful checkpoint is offered, so a busy source can accept it. */
+    /**
+     * Returns false to decline. The member repeats its order until a useful checkpoint is offered, so a busy source can
+     * accept it.
+     */
     private boolean beginWriting(NodeId member, long least) {
         synchronized (this) {
             long now = scheduler.nanoTime();
@@ -227,7 +235,10 @@ public final class CheckpointSource implements SnapshotSource {
         }
     }
 
-    /** Deletes all snapshots of the store, for example because the database has taken their files and will change them. Blocks. */
+    /**
+     * Deletes all snapshots of the store, for example because the database has taken their files and will change them.
+     * Blocks.
+     */
     public void clear() {
         try {
             store.changeHistory(store.history());

@@ -38,10 +38,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The complete files of a {@link SnapshotStore}, found by digest. Each content exists once, and stays as long as a {@link Pin} has it.
+ * The complete files of a {@link SnapshotStore}, found by digest. Each content exists once, and stays as long as a
+ * {@link Pin} has it.
  *
- * <p>Most files are hard links to files of the state machine. If somebody changes such a file in place, its inode, size or modification time
- * shows that, and the file is not used any more.
+ * <p>Most files are hard links to files of the state machine. If somebody changes such a file in place, its inode, size
+ * or modification time shows that, and the file is not used any more.
  *
  * <p>Thread-safe. Methods marked "From memory" do no I/O.
  */
@@ -62,7 +63,10 @@ final class ContentFiles {
     private volatile boolean isClosed;
     private final DigestStore digests;
     private final FileHasher hasher;
-    /** Locked while files are renamed or deleted, so that no file is deleted that was added again. Taken before the object's lock. */
+    /**
+     * Locked while files are renamed or deleted, so that no file is deleted that was added again. Taken before the
+     * object's lock.
+     */
     private final Lock changing;
 
     // Everything below is guarded by this.
@@ -552,7 +556,10 @@ final class ContentFiles {
                         + " change the files of a snapshot");
     }
 
-    /** Logs a failure that is repaired later. After {@link #close}, calls in progress may fail, and nobody needs to know. */
+    /**
+     * Logs a failure that is repaired later. After {@link #close}, calls in progress may fail, and nobody needs to
+     * know.
+     */
     void failure(String text, @Nullable Object... arguments) {
         if (!isClosed) {
             log.failure(LOG, text, arguments);

@@ -35,11 +35,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own, with all members
- * that offer the snapshot, and small ones share one. If a member fails, the next one sends the rest. The attempt
- * ends when each file is here or was rejected by all members.
+ * One attempt to fetch a snapshot: its list, then the files that are not here. A large file has an exchange of its own,
+ * with all members that offer the snapshot, and small ones share one. If a member fails, the next one sends the rest.
+ * The attempt ends when each file is here or was rejected by all members.
  *
- * <p>The puller's queue does not serve these files: they have no version, path or switch, and their state machine may have no puller.
+ * <p>The puller's queue does not serve these files: they have no version, path or switch, and their state machine may
+ * have no puller.
  *
  * <p>Thread-safe. {@link #best} and {@link #run} block, and leave nothing running.
  */
@@ -126,9 +127,10 @@ final class DownloadAttempt {
     }
 
     /**
-     * Chooses one of these offers, which have the newest first. An interrupted download continues although there may be a newer snapshot by
-     * now, because always taking the newest never ends if snapshots are written faster than they travel. Otherwise the newest wins, unless clearly
-     * fewer bytes of an older one are missing here: databases write other files on each member, even for the same content.
+     * Chooses one of these offers, which have the newest first. An interrupted download continues although there may be
+     * a newer snapshot by now, because always taking the newest never ends if snapshots are written faster than they
+     * travel. Otherwise the newest wins, unless clearly fewer bytes of an older one are missing here: databases write
+     * other files on each member, even for the same content.
      */
     static SnapshotOffer best(List<SnapshotOffer> useful, Parts parts, Supplier<Offers> offers) {
         for (SnapshotOffer offer : useful) {
@@ -166,7 +168,8 @@ final class DownloadAttempt {
     }
 
     /**
-     * Fetches the list, copies the files that this node has, fetches the others, and creates {@code target} with all of them.
+     * Fetches the list, copies the files that this node has, fetches the others, and creates {@code target} with all of
+     * them.
      *
      * @return the problem in words, or nothing if the snapshot is complete and durable
      */
@@ -339,8 +342,8 @@ final class DownloadAttempt {
     }
 
     /**
-     * Returns the next source, or null if none is left. Members with the snapshot come first, and of those the one with the fewest
-     * exchanges. Others may have some of the files.
+     * Returns the next source, or null if none is left. Members with the snapshot come first, and of those the one with
+     * the fewest exchanges. Others may have some of the files.
      */
     private synchronized @Nullable NodeId take(Set<NodeId> tried) {
         Offers known = offers.get();

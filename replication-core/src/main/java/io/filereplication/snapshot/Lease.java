@@ -3,8 +3,8 @@ package io.filereplication.snapshot;
 import io.filereplication.SnapshotId;
 
 /**
- * The part of a request for offers that makes a member retain a snapshot, and its log after that snapshot, for 30 s. A member grants one lease to
- * each other member, so a new lease replaces the previous one.
+ * The part of a request for offers that makes a member retain a snapshot, and its log after that snapshot, for 30 s. A
+ * member grants one lease to each other member, so a new lease replaces the previous one.
  *
  * @param id the lease on the wire. The factory methods give some terms and indexes a special meaning
  */

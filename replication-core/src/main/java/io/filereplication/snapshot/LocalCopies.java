@@ -28,8 +28,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Takes missing files of a snapshot from directories of this node, so that no member has to send them. The files belong to a running
- * database that may change them at any time. So they are copied instead of linked, and the copy is verified.
+ * Takes missing files of a snapshot from directories of this node, so that no member has to send them. The files belong
+ * to a running database that may change them at any time. So they are copied instead of linked, and the copy is
+ * verified.
  *
  * <p>Used by one thread at a time.
  */
@@ -49,7 +50,10 @@ final class LocalCopies {
         this.store = store;
     }
 
-    /** Adds the files that are missing in the store and exist here under any name. Reads only files with the size of a missing one. */
+    /**
+     * Adds the files that are missing in the store and exist here under any name. Reads only files with the size of a
+     * missing one.
+     */
     void copy(List<SnapshotFile> files, BooleanSupplier isCancelled) throws StorageException {
         List<Path> tops = directories.get();
         if (tops.isEmpty()) {

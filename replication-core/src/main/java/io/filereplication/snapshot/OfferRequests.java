@@ -15,7 +15,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Requests the offers of all members, on workers, and collects the responses. Only the download's owner calls it, except {@link #offers}. */
+/**
+ * Requests the offers of all members, on workers, and collects the responses. Only the download's owner calls it,
+ * except {@link #offers}.
+ */
 final class OfferRequests {
     /** Maximum number of parallel requests. */
     static final int MAX_PARALLEL = 8;
@@ -49,7 +52,10 @@ final class OfferRequests {
         this.onResponse = onResponse;
     }
 
-    /** Sends a request with this lease, or with none, to all members except those that have not responded to the last one. */
+    /**
+     * Sends a request with this lease, or with none, to all members except those that have not responded to the last
+     * one.
+     */
     void send(@Nullable Lease next) {
         lease = next;
         members.get().stream().filter(pending::add).forEach(unsent::add);

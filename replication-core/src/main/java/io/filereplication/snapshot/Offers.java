@@ -32,8 +32,8 @@ record Offers(Map<NodeId, Response> responses) {
     }
 
     /**
-     * Says why a member sent no offer or no file. Returns the kind, and the reason if the kind does not explain the failure: {@code
-     * unreachable (No connection ...)}.
+     * Says why a member sent no offer or no file. Returns the kind, and the reason if the kind does not explain the
+     * failure: {@code unreachable (No connection ...)}.
      */
     static String describe(FetchException failure) {
         String kind = failure.kind().documentedName().replace('_', ' ');

@@ -35,13 +35,15 @@ import org.slf4j.LoggerFactory;
  *           └─────────────────┘
  * </pre>
  *
- * <p>{@link #forget} leads from each state to {@code Idle}. A {@link #need} for a newer snapshot than the chosen one leads back to {@code
- * Requesting}; a running choice ends first. If a member dies, the {@link DownloadAttempt} continues with the next one, and fails when none is left. Files that
- * have arrived count for each later attempt. Each request renews a {@link Lease} of 30 s, so that the members retain the chosen snapshot and their
- * logs after it. A lease that is not renewed expires.
+ * <p>{@link #forget} leads from each state to {@code Idle}. A {@link #need} for a newer snapshot than the chosen one
+ * leads back to {@code Requesting}; a running choice ends first. If a member dies, the {@link DownloadAttempt}
+ * continues with the next one, and fails when none is left. Files that have arrived count for each later attempt. Each
+ * request renews a {@link Lease} of 30 s, so that the members retain the chosen snapshot and their logs after it. A
+ * lease that is not renewed expires.
  *
- * <p>Thread-safe, and no method blocks. One serial executor, the <i>owner</i>, runs all transitions. A second one runs the blocking jobs, so a
- * job begins only when the one before, which may be cancelled, has stopped writing to the store.
+ * <p>Thread-safe, and no method blocks. One serial executor, the <i>owner</i>, runs all transitions. A second one runs
+ * the blocking jobs, so a job begins only when the one before, which may be cancelled, has stopped writing to the
+ * store.
  */
 public final class SnapshotDownload {
     /** The largest useful number of workers: one more is the owner, and one syncs large files while they arrive. */
@@ -57,12 +59,18 @@ public final class SnapshotDownload {
     private static final Duration OFFER_TIMEOUT = Duration.ofSeconds(1);
     /** A snapshot that nobody requests during this time is not needed any more. */
     private static final Duration INTEREST_TIMEOUT = Duration.ofMinutes(10);
-    /** After this long without a new byte or log entry, for example on a full disk, the other members may purge their logs again. */
+    /**
+     * After this long without a new byte or log entry, for example on a full disk, the other members may purge their
+     * logs again.
+     */
     private static final Duration STUCK_TIMEOUT = Duration.ofHours(1);
 
     private static final Backoff BACKOFF = new Backoff(Duration.ofMillis(500), Duration.ofSeconds(10));
 
-    /** Compare states by identity: each object is one visit of that state, so a late timer or job of an earlier visit has no effect. */
+    /**
+     * Compare states by identity: each object is one visit of that state, so a late timer or job of an earlier visit
+     * has no effect.
+     */
     private sealed interface State {}
 
     /** No snapshot is needed. */
@@ -74,7 +82,9 @@ public final class SnapshotDownload {
     /** A job compares the useful offers. */
     private record Choosing() implements State {}
 
-    /** No offer was useful, and a job orders a checkpoint if the members write them {@linkplain #onDemand on demand}. */
+    /**
+     * No offer was useful, and a job orders a checkpoint if the members write them {@linkplain #onDemand on demand}.
+     */
     private record Ordering() implements State {}
 
     /** A job fetches the files. It stops when this state ends. */
@@ -151,17 +161,19 @@ public final class SnapshotDownload {
     /**
      * Creates a download that does nothing yet.
      *
-     * @param members the other members of the group, whose snapshots may be used. Called on any thread, and must not block
+     * @param members the other members of the group, whose snapshots may be used. Called on any thread, and must not
+     *     block
      */
     public SnapshotDownload(Parts parts, Supplier<List<NodeId>> members) {
         this(parts, members, null, List::of);
     }
 
     /**
-     * Like the constructor, for members that serve a {@link CheckpointSource}. The first of {@code members} that is able to writes the
-     * checkpoint.
+     * Like the constructor, for members that serve a {@link CheckpointSource}. The first of {@code members} that is
+     * able to writes the checkpoint.
      *
-     * @param localDirectories may have files of the snapshot, which are then copied instead of fetched. Called on a worker
+     * @param localDirectories may have files of the snapshot, which are then copied instead of fetched. Called on a
+     *     worker
      */
     public static SnapshotDownload onDemand(
             Parts parts, Supplier<List<NodeId>> members, Supplier<List<Path>> localDirectories) {
@@ -203,7 +215,10 @@ public final class SnapshotDownload {
             long totalBytes,
             @Nullable Duration remaining,
             @Nullable String problem) {
-        /** One sentence without its subject: {@code receives snapshot 3_120 from n2: 300 of 1000 MB are here, about 20 s remain}. */
+        /**
+         * One sentence without its subject: {@code receives snapshot 3_120 from n2: 300 of 1000 MB are here, about 20 s
+         * remain}.
+         */
         @Override
         public String toString() {
             if (snapshot == null) {
@@ -220,15 +235,19 @@ public final class SnapshotDownload {
     // Calls from any thread.
 
     /**
-     * Downloads a snapshot whose last entry is at least {@code index}, unless that is under way or ready. Call this or {@link #ready} again while
-     * the snapshot is needed: after 10 minutes without a call, the download ends. The last call counts, because a new leader may have a longer log.
+     * Downloads a snapshot whose last entry is at least {@code index}, unless that is under way or ready. Call this or
+     * {@link #ready} again while the snapshot is needed: after 10 minutes without a call, the download ends. The last
+     * call counts, because a new leader may have a longer log.
      */
     public void need(long index) {
         wantedNanos = scheduler.nanoTime();
         post(new Call(index - 1, true), () -> onNeed(index));
     }
 
-    /** The snapshot was installed, or is of no use any more. Deletes the target directory if it still exists. A later {@link #need} begins again. */
+    /**
+     * The snapshot was installed, or is of no use any more. Deletes the target directory if it still exists. A later
+     * {@link #need} begins again.
+     */
     public void forget() {
         post(new Call(Long.MAX_VALUE, false), this::stop);
     }
@@ -242,8 +261,8 @@ public final class SnapshotDownload {
     }
 
     /**
-     * The downloaded snapshot; null if there is none. The target directory has its files until a <i>later</i> call drops it, so the caller may
-     * install them.
+     * The downloaded snapshot; null if there is none. The target directory has its files until a <i>later</i> call
+     * drops it, so the caller may install them.
      */
     public @Nullable SnapshotId ready() {
         wantedNanos = scheduler.nanoTime();
@@ -268,7 +287,10 @@ public final class SnapshotDownload {
         return queued.stream().mapToLong(Call::dropsUpTo).max().orElse(-1);
     }
 
-    /** Renews the lease on the members' logs after this entry, unless this member is stuck there. Does nothing during a download. */
+    /**
+     * Renews the lease on the members' logs after this entry, unless this member is stuck there. Does nothing during a
+     * download.
+     */
     public void leaseLog(SnapshotId applied) {
         owner.execute(() -> {
             if (state instanceof Idle && !isStuck(applied.index())) {
@@ -460,8 +482,9 @@ public final class SnapshotDownload {
     // The lease.
 
     /**
-     * Requests the offers, with a lease unless the download is stuck. The lease begins before the choice, because members offer a snapshot only
-     * when they have hashed it. If they purged the log meanwhile, each snapshot could be too old when it is offered.
+     * Requests the offers, with a lease unless the download is stuck. The lease begins before the choice, because
+     * members offer a snapshot only when they have hashed it. If they purged the log meanwhile, each snapshot could be
+     * too old when it is offered.
      */
     private void renewLease() {
         Lease lease = chosen == null ? Lease.onLog(leastIndex) : Lease.on(chosen.offer.id());
@@ -496,7 +519,10 @@ public final class SnapshotDownload {
         return scheduler.nanoTime() - wantedNanos < INTEREST_TIMEOUT.toNanos();
     }
 
-    /** Notes {@code counter}, the received bytes or the applied index, and returns true if it has not changed for too long. */
+    /**
+     * Notes {@code counter}, the received bytes or the applied index, and returns true if it has not changed for too
+     * long.
+     */
     private boolean isStuck(long counter) {
         if (counter != advance.counter()) {
             advance = new Advance(counter, scheduler.nanoTime());

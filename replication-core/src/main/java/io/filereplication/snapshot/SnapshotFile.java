@@ -14,8 +14,8 @@ import org.jspecify.annotations.Nullable;
  * One file of a snapshot.
  *
  * @param name relative to the state machine's snapshot directory, with {@code /} between the segments
- * @param md5 the digest that the state machine gave to Ratis, 32 hexadecimal digits; null if there is none. The receiver writes
- *     it into {@code <name>.md5}, as Ratis does
+ * @param md5 the digest that the state machine gave to Ratis, 32 hexadecimal digits; null if there is none. The
+ *     receiver writes it into {@code <name>.md5}, as Ratis does
  */
 public record SnapshotFile(
         String name,
@@ -25,7 +25,10 @@ public record SnapshotFile(
     private static final NodeId NOBODY = NodeId.of("snapshot");
     private static final Lsn NOWHERE = new Lsn(0, 0);
 
-    /** The entry for a request to a member. Members find the file by its digest and size; everything else is a label for the log. */
+    /**
+     * The entry for a request to a member. Members find the file by its digest and size; everything else is a label for
+     * the log.
+     */
     public FileEntry entry() {
         FilePath label;
         try {

@@ -65,11 +65,13 @@ import org.slf4j.LoggerFactory;
  *   history                                the history of all these snapshots, as text; missing if they have none
  * </pre>
  *
- * <p>Each content exists once, so files that two snapshots share are hashed, sent and stored once. The store has hard links, because the
- * state machine may delete its own files during a transfer, and copies would cost time and space for each snapshot.
+ * <p>Each content exists once, so files that two snapshots share are hashed, sent and stored once. The store has hard
+ * links, because the state machine may delete its own files during a transfer, and copies would cost time and space for
+ * each snapshot.
  *
- * <p><b>Crash safety:</b> a file moves to {@code files/} when its bytes are durable. A list whose files are not all here belongs to an
- * unfinished download. The next start deletes everything except the newest snapshots and the unfinished one.
+ * <p><b>Crash safety:</b> a file moves to {@code files/} when its bytes are durable. A list whose files are not all
+ * here belongs to an unfinished download. The next start deletes everything except the newest snapshots and the
+ * unfinished one.
  *
  * <p>Thread-safe. Methods marked "From memory" do no I/O.
  */
@@ -179,7 +181,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
     }
 
-    /** The name of a file for {@link Disk}, relative to the root. Files elsewhere get a name that begins with {@code ..}. */
+    /**
+     * The name of a file for {@link Disk}, relative to the root. Files elsewhere get a name that begins with
+     * {@code ..}.
+     */
     private String nameOf(Path path) {
         Path absolute = path.toAbsolutePath().normalize();
         Path relative = absolute.startsWith(root) ? root.relativize(absolute) : realRoot.relativize(absolute);
@@ -307,8 +312,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     /**
-     * Deletes all complete snapshots, and records that later ones belong to another history. Equal terms and indexes mean nothing
-     * across histories. Durable on return. Not for two threads at a time.
+     * Deletes all complete snapshots, and records that later ones belong to another history. Equal terms and indexes
+     * mean nothing across histories. Durable on return. Not for two threads at a time.
      */
     public void changeHistory(String next) throws StorageException {
         synchronized (this) {
@@ -331,7 +336,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         history = next;
     }
 
-    /** Returns a view for members that offers nothing while the snapshots belong to a different history from this node's state. */
+    /**
+     * Returns a view for members that offers nothing while the snapshots belong to a different history from this node's
+     * state.
+     */
     public SnapshotSource ofHistory(Supplier<String> own) {
         return new SnapshotSource() {
             @Override
@@ -357,9 +365,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     // Snapshots of this node's state machine.
 
     /**
-     * Offers a snapshot of this node's state machine. Links all files first, so that the state machine may delete its own, then
-     * hashes those that are new. Does nothing if the snapshot is offered already, or if two newer ones are. The newest two snapshots are
-     * offered, and those that a member has a lease on. A snapshot that {@link #isDamaged} is repaired if the files have its contents.
+     * Offers a snapshot of this node's state machine. Links all files first, so that the state machine may delete its
+     * own, then hashes those that are new. Does nothing if the snapshot is offered already, or if two newer ones are.
+     * The newest two snapshots are offered, and those that a member has a lease on. A snapshot that {@link #isDamaged}
+     * is repaired if the files have its contents.
      *
      * @throws StorageException if a file has vanished meanwhile, or cannot be linked and read; then nothing changes
      */
@@ -415,7 +424,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         return snapshot != null && files.hasLost(snapshot.pin());
     }
 
-    /** A damaged file must not spread: a state machine that checks the digest could not load the snapshot on any other member. */
+    /**
+     * A damaged file must not spread: a state machine that checks the digest could not load the snapshot on any other
+     * member.
+     */
     private void requireMd5(Path own, String expected, Content content) throws StorageException, InterruptedException {
         if (expected.equals(checkedMd5s.get(content.sha256()))) {
             return;
@@ -457,7 +469,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     /**
      * Responds to a member's request for offers, the newest first. From memory.
      *
-     * @param lease see {@link Lease}; null: none. For the next 30 seconds, that snapshot stays, and {@link #leastNeeded} is at most its index
+     * @param lease see {@link Lease}; null: none. For the next 30 seconds, that snapshot stays, and
+     *     {@link #leastNeeded} is at most its index
      */
     @Override
     public List<SnapshotOffer> offered(NodeId member, @Nullable SnapshotId lease) {
@@ -476,7 +489,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         }
     }
 
-    /** The smallest index that a member still needs in this node's log; {@link Long#MAX_VALUE} if there is none. From memory. */
+    /**
+     * The smallest index that a member still needs in this node's log; {@link Long#MAX_VALUE} if there is none. From
+     * memory.
+     */
     public synchronized long leastNeeded() {
         endLeases();
         return leases.values().stream()
@@ -508,8 +524,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     /**
-     * A member has received bad bytes of this content. It is hashed in the background, and not used until then. If the process ends
-     * before, the next report starts the check again.
+     * A member has received bad bytes of this content. It is hashed in the background, and not used until then. If the
+     * process ends before, the next report starts the check again.
      */
     @Override
     public void doubt(FilePath path, Sha256 sha256) {
@@ -523,7 +539,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         return files.get(file.sha256(), file.sizeBytes()) != null;
     }
 
-    /** Returns true if a complete or an unfinished snapshot is here, so that another one may need fewer files. From memory. */
+    /**
+     * Returns true if a complete or an unfinished snapshot is here, so that another one may need fewer files. From
+     * memory.
+     */
     public synchronized boolean hasSnapshots() {
         return !snapshots.isEmpty() || unfinished != null;
     }
@@ -550,8 +569,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     /**
-     * Begins or continues to receive a snapshot whose list is here. Reserves the space for all files that are missing. Files of an earlier
-     * unfinished snapshot are deleted, except those that this one has too.
+     * Begins or continues to receive a snapshot whose list is here. Reserves the space for all files that are missing.
+     * Files of an earlier unfinished snapshot are deleted, except those that this one has too.
      *
      * @return the files of the snapshot
      * @throws StorageException with {@link StorageException.Kind#NO_ROOM} if the files do not fit
@@ -591,8 +610,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     /**
-     * Makes the bytes of a received file durable, and closes it. {@code digests} were computed from its bytes. If the bytes cannot be made
-     * durable, they are deleted.
+     * Makes the bytes of a received file durable, and closes it. {@code digests} were computed from its bytes. If the
+     * bytes cannot be made durable, they are deleted.
      */
     public void finish(PartialFile file, PrefixDigests digests) throws StorageException {
         Pin pin;
@@ -603,8 +622,8 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
     }
 
     /**
-     * Adds a snapshot whose files are all here, and creates {@code target} with them, under their names. Durable on return. Equal
-     * files are copies, because a state machine may move them out and write into one. Replaces an
+     * Adds a snapshot whose files are all here, and creates {@code target} with them, under their names. Durable on
+     * return. Equal files are copies, because a state machine may move them out and write into one. Replaces an
      * existing {@code target}. After a failure or a crash, {@code target} may have a part of the files.
      *
      * @throws StorageException with {@link StorageException.Kind#CHANGED} if a file is not here any more
@@ -687,7 +706,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
         early = files.pin();
     }
 
-    /** Does not use {@code Trees}, because the store reaches its files only through {@link Disk}, which the crash tests replace. */
+    /**
+     * Does not use {@code Trees}, because the store reaches its files only through {@link Disk}, which the crash tests
+     * replace.
+     */
     private void deleteTree(String name) throws StorageException {
         Seen seen = disk.stat(name);
         if (seen != null && seen.kind() == Disk.Kind.DIRECTORY) {
@@ -702,7 +724,10 @@ public final class SnapshotStore implements SnapshotSource, AutoCloseable {
 
     // Files that nobody needs.
 
-    /** Deletes all files except those of the {@code newest} snapshots, of snapshots that members fetch, and of calls in progress. */
+    /**
+     * Deletes all files except those of the {@code newest} snapshots, of snapshots that members fetch, and of calls in
+     * progress.
+     */
     private void collect(int newest) {
         boolean isLeased = false;
         synchronized (this) {

@@ -43,6 +43,7 @@ import org.slf4j.LoggerFactory;
  * deletes the other files that are no longer needed.
  *
  * <p>A file may leave {@code kept/} if all of these are true:
+ *
  * <ul>
  *   <li>this node does not need the file to publish an entry that is still missing here
  *   <li>no code in this process uses the file

@@ -11,9 +11,9 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An index from a SHA-256, and from a size, to the published paths with such a file. It covers only files above 1 MiB, and takes about
- * 120 bytes of heap for each. A key has only 32 bits of the digest, so the caller compares each result with the
- * {@link Journal}. Thread-safe; no I/O.
+ * An index from a SHA-256, and from a size, to the published paths with such a file. It covers only files above 1 MiB,
+ * and takes about 120 bytes of heap for each. A key has only 32 bits of the digest, so the caller compares each result
+ * with the {@link Journal}. Thread-safe; no I/O.
  */
 final class ContentIndex {
     /**

@@ -225,8 +225,8 @@ final class ContentInspector {
     }
 
     /**
-     * Records the file as published, because it has the entry's content. If its fsync has failed before, the file is marked as
-     * doubtful and a copy must replace it.
+     * Records the file as published, because it has the entry's content. If its fsync has failed before, the file is
+     * marked as doubtful and a copy must replace it.
      */
     private Presence adopt(FileEntry entry, FileStamp stamp, boolean isDurable) throws StorageException {
         PublishedFile before = journal.get(entry.path());
@@ -255,8 +255,8 @@ final class ContentInspector {
     }
 
     /**
-     * Re-identifies a published file whose stamp has changed, for example after a move to another disk. Hashes the file and records its new
-     * inode if the content is the same.
+     * Re-identifies a published file whose stamp has changed, for example after a move to another disk. Hashes the file
+     * and records its new inode if the content is the same.
      */
     void recognise(@Nullable PublishedFile known) throws StorageException, InterruptedException {
         Seen seen = known == null ? null : disk.stat(known.path().value());
@@ -266,8 +266,8 @@ final class ContentInspector {
     }
 
     /**
-     * Returns true if another program has put other bytes at the path of {@code known}. May hash the file. Requests no repair, because the
-     * program may be about to register these bytes.
+     * Returns true if another program has put other bytes at the path of {@code known}. May hash the file. Requests no
+     * repair, because the program may be about to register these bytes.
      */
     boolean isOverwritten(PublishedFile known) throws StorageException {
         FileEntry entry = known.entry();
@@ -437,7 +437,10 @@ final class ContentInspector {
         }
     }
 
-    /** Keeps a copy of the file at the path, if the file itself cannot be linked or trusted. The copy stays in use until it is released. */
+    /**
+     * Keeps a copy of the file at the path, if the file itself cannot be linked or trusted. The copy stays in use until
+     * it is released.
+     */
     Kept copy(FilePath path, Sha256 content) throws StorageException {
         String copy = parts.partials().beginCopy();
         try (Disk.Reader in = open(path)) {
@@ -487,7 +490,10 @@ final class ContentInspector {
         }
     }
 
-    /** Returns the digests of a kept file. If the content does not match the file's name, deletes the file and returns null. */
+    /**
+     * Returns the digests of a kept file. If the content does not match the file's name, deletes the file and returns
+     * null.
+     */
     @Nullable
     PrefixDigests digestsOf(Kept file, FilePath path, Sha256 sha256) throws StorageException {
         FileStamp stamp = kept.stat(file.name());
@@ -555,7 +561,10 @@ final class ContentInspector {
         }
     }
 
-    /** Returns the digests of an open file that is trusted, and rebuilds them if they are missing. Returns null if that finds damage. */
+    /**
+     * Returns the digests of an open file that is trusted, and rebuilds them if they are missing. Returns null if that
+     * finds damage.
+     */
     @Nullable
     PrefixDigests digestsOf(Disk.Reader in, FilePath path, Sha256 sha256) throws StorageException {
         PrefixDigests known = digests.find(sha256, in.stamp().sizeBytes());

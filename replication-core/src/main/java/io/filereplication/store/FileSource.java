@@ -11,12 +11,18 @@ public interface FileSource {
     /** Opens a complete copy of this content of {@code path} for a peer or a reader. */
     LocalFiles.Opening open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException;
 
-    /** The file with this content of {@code path} that this node is receiving and relays; null if there is none. Does not block. */
+    /**
+     * The file with this content of {@code path} that this node is receiving and relays; null if there is none. Does
+     * not block.
+     */
     default @Nullable Arrival arrival(FilePath path, Sha256 sha256, long sizeBytes) {
         return null;
     }
 
-    /** Returns true if this node has just failed or declined to store this content, so that no peer should wait for its arrival. Does not block. */
+    /**
+     * Returns true if this node has just failed or declined to store this content, so that no peer should wait for its
+     * arrival. Does not block.
+     */
     default boolean cannotRelay(FilePath path, Sha256 sha256) {
         return false;
     }

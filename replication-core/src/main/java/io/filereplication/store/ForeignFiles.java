@@ -11,8 +11,8 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Caches the digests of files at registered paths that this node did not publish. In memory and bounded; an evicted file is hashed again.
- * Thread-safe; no I/O.
+ * Caches the digests of files at registered paths that this node did not publish. In memory and bounded; an evicted
+ * file is hashed again. Thread-safe; no I/O.
  */
 final class ForeignFiles {
     private static final int MAX_FILES = 100_000;
@@ -22,7 +22,10 @@ final class ForeignFiles {
     private record Sighting(FileStamp replaced, long inode, long nanos) {}
 
     private final Map<FilePath, Content> contents = bounded();
-    /** Files whose fsync failed. They still read correctly, but the disk may not have their bytes. Only a new copy can be trusted. */
+    /**
+     * Files whose fsync failed. They still read correctly, but the disk may not have their bytes. Only a new copy can
+     * be trusted.
+     */
     private final Map<FilePath, FileStamp> failedSyncs = bounded();
 
     /**

@@ -193,7 +193,9 @@ final class Journal implements AutoCloseable {
         }
     }
 
-    /** Reads like {@link #open}, but changes nothing on the disk. The result is only for queries, and needs no closing. */
+    /**
+     * Reads like {@link #open}, but changes nothing on the disk. The result is only for queries, and needs no closing.
+     */
     static Journal inspect(Disk disk, GroupId group, NodeLog log) throws StorageException {
         Journal journal = new Journal(disk, group, log);
         var unused = journal.load();
@@ -244,7 +246,9 @@ final class Journal implements AutoCloseable {
         return numbers;
     }
 
-    /** Returns true if the file {@code name} in the store's own directory has a journal's prefix but is not a journal. */
+    /**
+     * Returns true if the file {@code name} in the store's own directory has a journal's prefix but is not a journal.
+     */
     static boolean isForeign(String name) {
         return name.startsWith(PREFIX) && !NAME.matcher(name).matches();
     }
@@ -505,13 +509,18 @@ final class Journal implements AutoCloseable {
         changing.clear();
     }
 
-    /** Returns at most {@code limit} files after the path {@code after}, in path order. Null starts at the first file. */
+    /**
+     * Returns at most {@code limit} files after the path {@code after}, in path order. Null starts at the first file.
+     */
     List<PublishedFile> page(@Nullable FilePath after, int limit) {
         return (after == null ? published : published.tailMap(after, false))
                 .values().stream().limit(limit).toList();
     }
 
-    /** Returns the published files that conflict with {@code path}, because a path cannot be both a file and a directory. */
+    /**
+     * Returns the published files that conflict with {@code path}, because a path cannot be both a file and a
+     * directory.
+     */
     List<PublishedFile> inTheWayOf(FilePath path) {
         List<PublishedFile> found = new ArrayList<>();
         for (FilePath above = path.parent(); above != null; above = above.parent()) {
@@ -644,8 +653,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Records in memory that the path still has {@code file}, because the disk failed to apply the last record. After a crash, the next
-     * process applies the record. {@link #settle} prevents that replay.
+     * Records in memory that the path still has {@code file}, because the disk failed to apply the last record. After a
+     * crash, the next process applies the record. {@link #settle} prevents that replay.
      */
     void stays(PublishedFile file) {
         set(file.path(), file);
@@ -653,8 +662,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Records the actual state of each path that differs from the last record. Needed before the root is moved to another disk, where each
-     * file gets a new inode.
+     * Records the actual state of each path that differs from the last record. Needed before the root is moved to
+     * another disk, where each file gets a new inode.
      */
     void settle(long nowMillis) throws StorageException {
         List<PublishedFile> given = new ArrayList<>();
@@ -836,8 +845,8 @@ final class Journal implements AutoCloseable {
     }
 
     /**
-     * Compacts the journal: writes the current state to a new journal and deletes the old one. Takes about a second for a million files.
-     * With a million files, this happens about once in a million switches.
+     * Compacts the journal: writes the current state to a new journal and deletes the old one. Takes about a second for
+     * a million files. With a million files, this happens about once in a million switches.
      */
     void renew() throws StorageException {
         syncDirectories();

@@ -27,16 +27,16 @@ import java.util.Map;
  *   notes               count (1 byte), then for each: number (1), length (4), UTF-8
  * </pre>
  *
- * <p>{@link RecordCodec} has the format of entries. A build that adds something raises {@link Journal#VERSION}, and writes it only when its log format is
- * enabled. An older build rejects the journal and changes nothing.
+ * <p>{@link RecordCodec} has the format of entries. A build that adds something raises {@link Journal#VERSION}, and
+ * writes it only when its log format is enabled. An older build rejects the journal and changes nothing.
  *
  * @param part the part of the journal that contains the record
  * @param atMillis time of writing. In a journal's checkpoint: the time of the last {@link Note#DISTRUST}, or 0
  * @param appliedIndex the manifest's applied index on this node
  * @param given files that got their path, or a new stamp or new attributes
  * @param taken paths that lost their file
- * @param deleted kept files whose entries were deleted or replaced, encoded by {@link Removed#toJournal}. A switch lists only the old files that
- *     differ from the default of {@link Journal#leaving}
+ * @param deleted kept files whose entries were deleted or replaced, encoded by {@link Removed#toJournal}. A switch
+ *     lists only the old files that differ from the default of {@link Journal#leaving}
  * @param notes texts that replace earlier ones
  */
 record JournalRecord(
@@ -59,8 +59,8 @@ record JournalRecord(
         /** The id of the manifest's history. */
         HISTORY,
         /**
-         * The reason why the journal does not match the manifest. Empty if they match. Stored, because otherwise a restart would remove all
-         * files of the other history.
+         * The reason why the journal does not match the manifest. Empty if they match. Stored, because otherwise a
+         * restart would remove all files of the other history.
          */
         DISTRUST,
         /** The position and the start time of the scrub, which periodically hashes all published files. */

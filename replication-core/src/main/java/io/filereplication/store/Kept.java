@@ -12,11 +12,12 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The state of one name in {@code kept/}: how far its bytes are trusted, and which claims prevent its deletion. Immutable: each event is a method that returns the next
- * state, and {@link KeptFiles} has the current one. {@code KeptTest} has the tables of transitions.
+ * The state of one name in {@code kept/}: how far its bytes are trusted, and which claims prevent its deletion.
+ * Immutable: each event is a method that returns the next state, and {@link KeptFiles} has the current one.
+ * {@code KeptTest} has the tables of transitions.
  *
- * <p><b>The bytes</b> have a level of {@link Trust}. On a holder, an ordinary put causes the events {@link #arrived}, {@link #promised}, {@link #registered},
- * {@link #published} and {@link #collected}.
+ * <p><b>The bytes</b> have a level of {@link Trust}. On a holder, an ordinary put causes the events {@link #arrived},
+ * {@link #promised}, {@link #registered}, {@link #published} and {@link #collected}.
  *
  * <pre>
  *            arrived, linkedToEqualFile               published, attributesChanged
@@ -31,7 +32,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A file that loses its path arrives as {@code STALE}, and a file from the trash as {@code DOUBTED}.
  *
- * <p><b>The inode</b> of a large file may belong to another path too. The file is published only if its {@link Sharing} is {@code NONE} or {@code CLAIMED}.
+ * <p><b>The inode</b> of a large file may belong to another path too. The file is published only if its {@link Sharing}
+ * is {@code NONE} or {@code CLAIMED}.
  *
  * <pre>
  *         linkedToEqualFile              hashed            copyBegun              foundShared
@@ -40,7 +42,8 @@ import org.jspecify.annotations.Nullable;
  *                                +-- inodeClaimed --+--&gt; CLAIMED        any --- arrived, published ---&gt; NONE
  * </pre>
  *
- * <p><b>The claims</b> are independent of each other. They belong to the name, so they survive a replacement of its file.
+ * <p><b>The claims</b> are independent of each other. They belong to the name, so they survive a replacement of its
+ * file.
  *
  * <pre>
  *   claim           begins with                          ends with
@@ -496,7 +499,10 @@ final class Kept {
         return lastSeen.equals(stamp);
     }
 
-    /** Returns true if the file may have another name, through which a program can change it. It must be stat'ed before it is trusted. */
+    /**
+     * Returns true if the file may have another name, through which a program can change it. It must be stat'ed before
+     * it is trusted.
+     */
     boolean isLinked() {
         return isLinked;
     }
@@ -526,7 +532,10 @@ final class Kept {
         return isVerified() && hasProofFor(entry, self);
     }
 
-    /** Returns true if the file needs no pull for {@code entry}, although it may have become stale since it was verified. */
+    /**
+     * Returns true if the file needs no pull for {@code entry}, although it may have become stale since it was
+     * verified.
+     */
     boolean isKeptFor(FileEntry entry, NodeId self) {
         return isReadable() && isDecided() && sizeBytes() == entry.sizeBytes() && hasProofFor(entry, self);
     }

@@ -100,7 +100,9 @@ final class KeptFiles {
         watcher = next;
     }
 
-    /** Replaces the record of a name, and returns the new one. Never blocks. {@code change} must not call this object. */
+    /**
+     * Replaces the record of a name, and returns the new one. Never blocks. {@code change} must not call this object.
+     */
     Kept update(String name, UnaryOperator<Kept> change) {
         return update(name, change, watcher);
     }
@@ -199,8 +201,8 @@ final class KeptFiles {
     }
 
     /**
-     * Recovers a file from {@code partial/}. Earlier builds published small files directly from there, and this build must finish their
-     * last switch.
+     * Recovers a file from {@code partial/}. Earlier builds published small files directly from there, and this build
+     * must finish their last switch.
      */
     private boolean takeFromPartial(String name, PublishedFile file) throws StorageException {
         if (!file.isStill(disk.stat(Names.inPartial(name)))) {
@@ -288,7 +290,9 @@ final class KeptFiles {
         });
     }
 
-    /** Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately. */
+    /**
+     * Like {@link #link}, for a file that cannot be linked. Renames the file, so its old name disappears immediately.
+     */
     Kept move(String from, String name, FileStamp stamp, @Nullable FilePath path, Trust trust) throws StorageException {
         return locked(name, file -> {
             boolean isRedundant = trust == Trust.DOUBTED && isIntact(file);
@@ -490,7 +494,10 @@ final class KeptFiles {
 
     // Using and promising kept files.
 
-    /** Returns the file and marks it as in use until {@link #release}. Returns null if there is none. The file may have to be hashed first. */
+    /**
+     * Returns the file and marks it as in use until {@link #release}. Returns null if there is none. The file may have
+     * to be hashed first.
+     */
     @Nullable
     Kept use(String name) {
         return locked(name, file -> Optional.ofNullable(file).map(known -> update(name, Kept::used)))

@@ -41,12 +41,18 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     /** A number that changes with each switch, also across restarts. From memory. */
     long lastSwitch();
 
-    /** Tells {@code watcher} of each path that gets or loses its file, or whose file is doubted or repaired. It must not block or do I/O. */
+    /**
+     * Tells {@code watcher} of each path that gets or loses its file, or whose file is doubted or repaired. It must not
+     * block or do I/O.
+     */
     void watchPublished(Consumer<FilePath> watcher);
 
     // The history of the files.
 
-    /** Returns the history and the last log index of the published files, or null if they are unknown or {@link #distrust}ed. From memory. */
+    /**
+     * Returns the history and the last log index of the published files, or null if they are unknown or
+     * {@link #distrust}ed. From memory.
+     */
     @Nullable
     Journaled journaled();
 
@@ -59,14 +65,17 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
      */
     List<DeletedFile> displaced();
 
-    /** Accepts the manifest after an operator has confirmed it. Files that are not registered are removed from now on. */
+    /**
+     * Accepts the manifest after an operator has confirmed it. Files that are not registered are removed from now on.
+     */
     void trust() throws StorageException;
 
     // The trash.
 
     /**
-     * Returns the files of the trash whose paths begin with {@code prefix}, sorted by path and then by time. A file belongs to the trash as
-     * soon as it has lost its path. The stream reads the disk as it goes, needs little heap, and holds nothing that must be closed.
+     * Returns the files of the trash whose paths begin with {@code prefix}, sorted by path and then by time. A file
+     * belongs to the trash as soon as it has lost its path. The stream reads the disk as it goes, needs little heap,
+     * and holds nothing that must be closed.
      */
     Stream<DeletedFile> deleted(String prefix);
 
@@ -82,8 +91,10 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
      * @param bytes the sum of the files' sizes
      * @param oldest when the oldest file lost its path; null if there is none
      * @param time how long files stay; zero if the trash is off
-     * @param maxBytes the limit for the sum of the files' {@linkplain TrashLimits#countedBytes counted bytes}; 0 if the trash is off
-     * @param earlyFiles the files that this process has evicted before they expired, because of that limit or for free space
+     * @param maxBytes the limit for the sum of the files' {@linkplain TrashLimits#countedBytes counted bytes}; 0 if the
+     *     trash is off
+     * @param earlyFiles the files that this process has evicted before they expired, because of that limit or for free
+     *     space
      */
     record TrashStatus(
             long files, long bytes, @Nullable Instant oldest, Duration time, long maxBytes, long earlyFiles) {}
@@ -133,8 +144,8 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     /**
      * An object below the root that cannot be registered.
      *
-     * @param isFile true for a file whose name cannot be a path, and for a directory that cannot be read and so may have files; false for
-     *     a link, a device or another file system
+     * @param isFile true for a file whose name cannot be a path, and for a directory that cannot be read and so may
+     *     have files; false for a link, a device or another file system
      * @param reason completes a sentence that begins with the name
      */
     record Unregistrable(String name, boolean isFile, String reason) {}

@@ -97,7 +97,10 @@ final class Losses {
         return new Removed(new DeletedFile(entry, Instant.ofEpochMilli(atMillis)), isLost);
     }
 
-    /** See {@link PullStore#deregistered}. Returns the unpublished files among {@code old}, for which no switch will follow. */
+    /**
+     * See {@link PullStore#deregistered}. Returns the unpublished files among {@code old}, for which no switch will
+     * follow.
+     */
     List<Kept> changed(List<FileEntry> old, List<FileEntry> puts) {
         // Do not record a deletion again while the log is replayed. A kept file with that name may come from a later,
         // failed put, and must not bring an emptied version back into the trash.

@@ -9,8 +9,8 @@ import java.util.Map;
 import java.util.function.Predicate;
 
 /**
- * Recognizes moves. The log has a move as a delete and a put, which keeps the content and the creation time. A copy or a new file of the
- * same content has a later creation time.
+ * Recognizes moves. The log has a move as a delete and a put, which keeps the content and the creation time. A copy or
+ * a new file of the same content has a later creation time.
  *
  * <p>A move operation in the log would need a new log format, and would not help a node that installs a snapshot.
  */

@@ -5,7 +5,9 @@ import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 
-/** A complete file that this process is registering. Peers can fetch it. The file is not deleted before it is closed. */
+/**
+ * A complete file that this process is registering. Peers can fetch it. The file is not deleted before it is closed.
+ */
 public interface PendingFile extends AutoCloseable {
     FilePath path();
 
@@ -14,8 +16,8 @@ public interface PendingFile extends AutoCloseable {
     long sizeBytes();
 
     /**
-     * Fsyncs the file and closes its descriptor, which is the first half of {@link #sync}. Several files can then share the second half,
-     * the fsync of their directory. Blocks. A failure is reported by {@link #sync}.
+     * Fsyncs the file and closes its descriptor, which is the first half of {@link #sync}. Several files can then share
+     * the second half, the fsync of their directory. Blocks. A failure is reported by {@link #sync}.
      *
      * @return false after a failure
      */
@@ -24,8 +26,8 @@ public interface PendingFile extends AutoCloseable {
     }
 
     /**
-     * Makes the file a durable, kept file. Call this before the registration. Blocks. If it fails, the bytes are deleted, and the file can
-     * only be closed. Has no effect after the first success.
+     * Makes the file a durable, kept file. Call this before the registration. Blocks. If it fails, the bytes are
+     * deleted, and the file can only be closed. Has no effect after the first success.
      */
     default void sync() throws StorageException {}
 
@@ -42,8 +44,8 @@ public interface PendingFile extends AutoCloseable {
     default void registered(FileEntry entry) {}
 
     /**
-     * Releases the file. Call this when the outcome of the registration is known. The bytes are deleted if no log entry can
-     * need them any more. Blocks briefly. Idempotent.
+     * Releases the file. Call this when the outcome of the registration is known. The bytes are deleted if no log entry
+     * can need them any more. Blocks briefly. Idempotent.
      */
     @Override
     void close();

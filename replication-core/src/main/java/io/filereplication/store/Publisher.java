@@ -35,7 +35,9 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Gives kept files their paths, and removes the files of other paths. Thread-safe. One {@link Switch} runs at a time. */
+/**
+ * Gives kept files their paths, and removes the files of other paths. Thread-safe. One {@link Switch} runs at a time.
+ */
 final class Publisher {
     private static final Logger LOG = LoggerFactory.getLogger(Publisher.class);
     /**
@@ -517,7 +519,9 @@ final class Publisher {
             stamp = now == null ? null : now.isLinked() ? kept.stat(name) : now.stamp();
         }
 
-        /** Stats the kept file. Otherwise a switch would notice that it was deleted only after changing the other paths. */
+        /**
+         * Stats the kept file. Otherwise a switch would notice that it was deleted only after changing the other paths.
+         */
         void statKeptFile() throws StorageException {
             // A copy may have replaced a hard link since this object was created.
             stamp = bytes == null ? null : kept.stat(name);
@@ -535,7 +539,10 @@ final class Publisher {
             return outcome == null;
         }
 
-        /** Identifies the files that will lose their path, to distinguish this node's files from those of other programs. May take as long as a copy. */
+        /**
+         * Identifies the files that will lose their path, to distinguish this node's files from those of other
+         * programs. May take as long as a copy.
+         */
         void prepare() throws InterruptedException {
             try {
                 contents.recognise(journal.get(entry.path()));

@@ -23,9 +23,9 @@ public interface PullStore extends StoreQueries, FileSource {
     // Events of the manifest.
 
     /**
-     * Tells the store that the writer session of this process is open, so the manifest is at least as new as the local files. From now on,
-     * files may be removed and collected, unless the manifest does not match the files: see {@link #distrust}. Call this before the first
-     * publish or removal.
+     * Tells the store that the writer session of this process is open, so the manifest is at least as new as the local
+     * files. From now on, files may be removed and collected, unless the manifest does not match the files: see
+     * {@link #distrust}. Call this before the first publish or removal.
      */
     void opened() throws StorageException;
 
@@ -63,7 +63,8 @@ public interface PullStore extends StoreQueries, FileSource {
     Presence lookUp(FileEntry entry) throws StorageException;
 
     /**
-     * Hashes the file at the entry's path and remembers the result. Reads at most {@code bytesPerSecond}; 0 means no limit.
+     * Hashes the file at the entry's path and remembers the result. Reads at most {@code bytesPerSecond}; 0 means no
+     * limit.
      *
      * @return {@link Presence#HERE}, or {@link Presence#ABSENT} if there is no file or its content differs
      */
@@ -98,8 +99,8 @@ public interface PullStore extends StoreQueries, FileSource {
     PartialFile receive(FileEntry entry) throws StorageException;
 
     /**
-     * Like {@link #receive(FileEntry)}, but the partial file begins with the bytes of {@code prefetched}, a result of {@link #prefetch}. The caller
-     * discards that file afterwards.
+     * Like {@link #receive(FileEntry)}, but the partial file begins with the bytes of {@code prefetched}, a result of
+     * {@link #prefetch}. The caller discards that file afterwards.
      */
     PartialFile receive(FileEntry entry, PartialFile prefetched) throws StorageException;
 
@@ -109,11 +110,15 @@ public interface PullStore extends StoreQueries, FileSource {
      */
     PartialFile prefetch(FileEntry upload) throws StorageException;
 
-    /** Records that this node will not relay a file, because its disk has failed or its filter excludes the file; see {@link #cannotRelay}. From memory. */
+    /**
+     * Records that this node will not relay a file, because its disk has failed or its filter excludes the file; see
+     * {@link #cannotRelay}. From memory.
+     */
     void relayFailed(FileEntry entry);
 
     /**
-     * Makes verified files durable, several in parallel, and keeps them until they are published. Closes all partial files.
+     * Makes verified files durable, several in parallel, and keeps them until they are published. Closes all partial
+     * files.
      *
      * @return for each file, in order, the failure, or empty if the file is kept
      */
@@ -151,9 +156,9 @@ public interface PullStore extends StoreQueries, FileSource {
     }
 
     /**
-     * Hashes this node's copies of the entry's content until one is intact. Unless that copy is published at the entry's
-     * path, it is promised immediately, so that the collector spares it. A copy above 1 MiB may come from any path.
-     * Damaged copies are no longer used, and are fetched again if they are published.
+     * Hashes this node's copies of the entry's content until one is intact. Unless that copy is published at the
+     * entry's path, it is promised immediately, so that the collector spares it. A copy above 1 MiB may come from any
+     * path. Damaged copies are no longer used, and are fetched again if they are published.
      *
      * @param progress gets the length of each piece that was read
      */
@@ -175,8 +180,8 @@ public interface PullStore extends StoreQueries, FileSource {
     Changed publish(List<FileEntry> files);
 
     /**
-     * Applies one change of the log in one switch, or not at all: publishes kept files and removes the files of other paths. Does not
-     * compare the files with the manifest, which may be newer.
+     * Applies one change of the log in one switch, or not at all: publishes kept files and removes the files of other
+     * paths. Does not compare the files with the manifest, which may be newer.
      *
      * @param isDue called while no other thread can change a path; if it returns false, nothing is done
      */
@@ -186,9 +191,10 @@ public interface PullStore extends StoreQueries, FileSource {
      * The outcome of a change, or of publishing several files.
      *
      * @param files the outcome for each file, in order
-     * @param removed the files that lost their path and were not replaced. Some were removed only because a path cannot be both a file and
-     *     a directory
-     * @param hasChanged false if nothing was done. If true and a file has failed, a file system operation failed and the caller must retry
+     * @param removed the files that lost their path and were not replaced. Some were removed only because a path cannot
+     *     be both a file and a directory
+     * @param hasChanged false if nothing was done. If true and a file has failed, a file system operation failed and
+     *     the caller must retry
      */
     record Changed(List<Outcome> files, List<PublishedFile> removed, boolean hasChanged) {}
 
@@ -218,7 +224,10 @@ public interface PullStore extends StoreQueries, FileSource {
         ALREADY_HERE,
         /** The manifest has different content at the path, or none. */
         SUPERSEDED,
-        /** The manifest is being loaded, or an unfinished change or registration in place will publish this path. Try again. */
+        /**
+         * The manifest is being loaded, or an unfinished change or registration in place will publish this path. Try
+         * again.
+         */
         POSTPONED,
         FAILED,
         /**
@@ -246,8 +255,8 @@ public interface PullStore extends StoreQueries, FileSource {
     // Removing.
 
     /**
-     * Removes the files of these paths if the manifest no longer has the path, or has a content that this node does not need.
-     * The files are kept for a while.
+     * Removes the files of these paths if the manifest no longer has the path, or has a content that this node does not
+     * need. The files are kept for a while.
      *
      * @return the outcome for each path, in order
      */
@@ -292,6 +301,9 @@ public interface PullStore extends StoreQueries, FileSource {
      */
     void spaceFreed();
 
-    /** Deletes the files that no log entry can need any more, or moves them to the trash. Enforces the limits of the trash. */
+    /**
+     * Deletes the files that no log entry can need any more, or moves them to the trash. Enforces the limits of the
+     * trash.
+     */
     void collect() throws StorageException;
 }

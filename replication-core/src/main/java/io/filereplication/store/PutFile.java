@@ -13,8 +13,8 @@ public interface PutFile extends AutoCloseable {
 
     /**
      * Lets other members prefetch the completed chunks while the put is still being written. Call this before the first
-     * write. Nothing is offered while the bytes so far match the start of a published file with this path or size, because the members
-     * probably have that content.
+     * write. Nothing is offered while the bytes so far match the start of a published file with this path or size,
+     * because the members probably have that content.
      *
      * @param onChunk gets the id and the bytes of the upload after each chunk, on the writing thread. An abandoned put
      *     withdraws its bytes

@@ -45,8 +45,8 @@ public interface PutStore extends StoreQueries, FileSource {
     }
 
     /**
-     * Keeps files that are already in place at their paths, so that they can be registered there. Hashes each file, and fsyncs each file
-     * and each directory once. Files fail independently, for example if one changes in the meantime.
+     * Keeps files that are already in place at their paths, so that they can be registered there. Hashes each file, and
+     * fsyncs each file and each directory once. Files fail independently, for example if one changes in the meantime.
      *
      * @return the result for each file, in order
      */
@@ -61,7 +61,9 @@ public interface PutStore extends StoreQueries, FileSource {
         return placed.orThrow();
     }
 
-    /** The result of {@link #keepPlaced(List)} for one file: a file that the caller closes, or the reason of a failure. */
+    /**
+     * The result of {@link #keepPlaced(List)} for one file: a file that the caller closes, or the reason of a failure.
+     */
     record Placed(@Nullable PendingFile file, @Nullable StorageException failure) {
         /** Returns the file, or throws the failure. */
         public PendingFile orThrow() throws StorageException {

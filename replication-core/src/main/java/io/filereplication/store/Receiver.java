@@ -29,8 +29,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Receives files from peers, and turns the complete ones into kept files. Thread-safe.
  *
- * <p>Small files pass through {@code kept/} too. Publishing them from {@code partial/} would save a rename, but every user of a kept file
- * would have to know two places.
+ * <p>Small files pass through {@code kept/} too. Publishing them from {@code partial/} would save a rename, but every
+ * user of a kept file would have to know two places.
  */
 final class Receiver {
     private static final Logger LOG = LoggerFactory.getLogger(Receiver.class);

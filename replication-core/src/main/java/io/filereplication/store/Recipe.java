@@ -82,7 +82,9 @@ public final class Recipe {
         return ContentIndex.covers(part.sizeBytes()) ? new byte[0] : part.path().toUtf8();
     }
 
-    /** Returns the parts; empty if the recipe is invalid, comes from a newer build, or describes a file of another size. */
+    /**
+     * Returns the parts; empty if the recipe is invalid, comes from a newer build, or describes a file of another size.
+     */
     static List<Part> parse(ByteBuffer in, long sizeBytes) {
         List<Part> parts = new ArrayList<>();
         long left = sizeBytes;

@@ -192,7 +192,8 @@ final class Reuse {
     // Reuse by hard link.
 
     /**
-     * Keeps the content of {@code entry} as a hard link to a published or registered file that has it. Reads no byte. The result is in use until it is released.
+     * Keeps the content of {@code entry} as a hard link to a published or registered file that has it. Reads no byte.
+     * The result is in use until it is released.
      *
      * @return null if the file is small, no source is trusted, or none can be linked
      */
@@ -247,8 +248,8 @@ final class Reuse {
     // Reuse of local files in place of a download.
 
     /**
-     * Keeps the content of {@code entry} if this disk has it under another path or in the trash, or has its parts. The caller has protected the entry's
-     * partial file from other threads, and has found no kept file.
+     * Keeps the content of {@code entry} if this disk has it under another path or in the trash, or has its parts. The
+     * caller has protected the entry's partial file from other threads, and has found no kept file.
      *
      * @return true if the content is kept now
      */
@@ -327,7 +328,10 @@ final class Reuse {
         }
     }
 
-    /** Hashes the kept files of this content until one is intact, and links that one. The result is in use until it is released. */
+    /**
+     * Hashes the kept files of this content until one is intact, and links that one. The result is in use until it is
+     * released.
+     */
     private @Nullable Kept linkHashed(FileEntry entry, LongConsumer progress) throws StorageException {
         for (Kept candidate :
                 kept.withContent(entry.sha256()).limit(MAX_SOURCES).toList()) {
@@ -366,8 +370,8 @@ final class Reuse {
     }
 
     /**
-     * Replaces the kept file of {@code entry} by a verified copy unless it can take over an inode that no other path needs. The caller has protected the
-     * entry's partial file from other threads.
+     * Replaces the kept file of {@code entry} by a verified copy unless it can take over an inode that no other path
+     * needs. The caller has protected the entry's partial file from other threads.
      *
      * @return false if the file turned out to be damaged
      */
@@ -424,7 +428,10 @@ final class Reuse {
                 && !isPublishedElsewhere(entry.path(), entry.sha256(), inode, this::staysPublished);
     }
 
-    /** Replaces the kept file of {@code entry} by a hard link to {@code source}, in one step. Returns false if that is not possible. */
+    /**
+     * Replaces the kept file of {@code entry} by a hard link to {@code source}, in one step. Returns false if that is
+     * not possible.
+     */
     private boolean relink(FileEntry entry, PublishedFile source) throws StorageException {
         // Link under a temporary name. Under the entry's own partial name, a later fetch could write through the link
         // into the published file.
@@ -452,8 +459,8 @@ final class Reuse {
     }
 
     /**
-     * Copies the parts into the entry's partial file, where a hold request sees the progress, and keeps the result if it has the entry's
-     * content. Returns false if a part is not on this disk, or is damaged.
+     * Copies the parts into the entry's partial file, where a hold request sees the progress, and keeps the result if
+     * it has the entry's content. Returns false if a part is not on this disk, or is damaged.
      */
     private boolean build(FileEntry entry, List<Part> partList) throws StorageException {
         for (Part part : partList) {
@@ -528,7 +535,9 @@ final class Reuse {
         return null;
     }
 
-    /** A file that is being written from local files. It is appended in full chunks, which can bypass the page cache. */
+    /**
+     * A file that is being written from local files. It is appended in full chunks, which can bypass the page cache.
+     */
     private final class Building {
         private final SpaceReservations.Reservation space;
         private final Disk.Writer out;
@@ -660,7 +669,10 @@ final class Reuse {
         }
     }
 
-    /** Returns the parts of {@code entry}, or an empty list. A recipe is tried once, so that a wrong one cannot undo the progress of a fetch. */
+    /**
+     * Returns the parts of {@code entry}, or an empty list. A recipe is tried once, so that a wrong one cannot undo the
+     * progress of a fetch.
+     */
     private List<Part> takeRecipe(FileEntry entry) throws StorageException {
         String name;
         synchronized (recipes) {

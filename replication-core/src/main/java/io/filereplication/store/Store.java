@@ -60,8 +60,8 @@ import org.slf4j.LoggerFactory;
  *   .filereplication/digests/SHA256  digests of each MiB of a larger file ({@link DigestStore})
  * </pre>
  *
- * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then gives it its path. Only one
- * switch runs at a time. Published and kept files are never modified.
+ * <p>A file is written in {@code partial/}, fsynced and renamed to {@code kept/}. A {@link Switch} then gives it its
+ * path. Only one switch runs at a time. Published and kept files are never modified.
  */
 public final class Store implements LocalFiles {
     /** Default limit of concurrent puts. Higher than the number of puts in the largest change. */
@@ -129,8 +129,8 @@ public final class Store implements LocalFiles {
     }
 
     /**
-     * Opens the files on {@code disk} and completes the unfinished switch of the last process. Hashes no file. Takes about a
-     * second for a million files. Closing the store also closes {@code disk}.
+     * Opens the files on {@code disk} and completes the unfinished switch of the last process. Hashes no file. Takes
+     * about a second for a million files. Closing the store also closes {@code disk}.
      *
      * @param maxPuts maximum number of concurrent puts, at least 1
      * @throws StorageException if the disk fails, or the files belong to another group or a newer build; {@code disk}
@@ -161,7 +161,10 @@ public final class Store implements LocalFiles {
         }
     }
 
-    /** Recovers the changes of the last process: makes them durable and completes them. {@code SwitchCrashTest} depends on this order. */
+    /**
+     * Recovers the changes of the last process: makes them durable and completes them. {@code SwitchCrashTest} depends
+     * on this order.
+     */
     private void start() throws StorageException {
         disk.sync(Names.KEPT);
         journal.syncDirectories();

@@ -22,8 +22,8 @@ import java.util.function.Supplier;
  * @param manifest the registered files
  * @param wanted selects the files that this node needs
  * @param round the current round, see {@link ManifestView#round}
- * @param endRound writes the end of this round into the log; completes when that entry is applied here. Must not block, or need a thread that
- *     writes files, because those may wait for it
+ * @param endRound writes the end of this round into the log; completes when that entry is applied here. Must not block,
+ *     or need a thread that writes files, because those may wait for it
  * @param scheduler runs background tasks and parallel fsyncs, and creates locks
  * @param clock the time of deletions
  */
@@ -65,12 +65,18 @@ public record StoreHost(
         /** Returns true if this node needs the file while it is registered. */
         boolean wants(FileEntry entry);
 
-        /** Returns true if an unfinished change gives the path a file or removes its file. Until then, no other code may remove the file. */
+        /**
+         * Returns true if an unfinished change gives the path a file or removes its file. Until then, no other code may
+         * remove the file.
+         */
         default boolean isChanging(FilePath path) {
             return false;
         }
 
-        /** Returns the files of this path that unfinished changes and views need. The manifest may already have newer ones. */
+        /**
+         * Returns the files of this path that unfinished changes and views need. The manifest may already have newer
+         * ones.
+         */
         default List<FileEntry> awaited(FilePath path) {
             return List.of();
         }

@@ -16,7 +16,9 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
 
-/** The shared parts of a {@link Store}. The lock {@code switching} is held while published names or the journal change. */
+/**
+ * The shared parts of a {@link Store}. The lock {@code switching} is held while published names or the journal change.
+ */
 record StoreParts(
         Disk disk,
         StoreHost host,

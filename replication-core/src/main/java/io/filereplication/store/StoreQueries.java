@@ -20,13 +20,22 @@ public interface StoreQueries {
     /** Returns true if the journal says that the entry's content is published at its path. From memory. */
     boolean isPublished(FileEntry entry);
 
-    /** Returns at most {@code limit} published files after the path {@code after}, in path order. Null starts at the first file. From memory. */
+    /**
+     * Returns at most {@code limit} published files after the path {@code after}, in path order. Null starts at the
+     * first file. From memory.
+     */
     List<PublishedFile> page(@Nullable FilePath after, int limit);
 
-    /** Returns true if the entry's bytes are kept without a path, and were verified for this entry, so a view may link them. Does not check the disk. From memory. */
+    /**
+     * Returns true if the entry's bytes are kept without a path, and were verified for this entry, so a view may link
+     * them. Does not check the disk. From memory.
+     */
     boolean isKept(FileEntry entry);
 
-    /** Like {@link #isKept}, but false for a deleted or replaced file, which {@link PullStore#receive} must hash before it is published again. */
+    /**
+     * Like {@link #isKept}, but false for a deleted or replaced file, which {@link PullStore#receive} must hash before
+     * it is published again.
+     */
     boolean isPublishable(FileEntry entry);
 
     /** Number of bytes of the entry's content received so far. */
@@ -40,6 +49,9 @@ public interface StoreQueries {
     @Nullable
     String distrust();
 
-    /** Returns the files that this node removes after {@link LocalFiles#trust}. There are none while {@link #distrust} returns null. */
+    /**
+     * Returns the files that this node removes after {@link LocalFiles#trust}. There are none while {@link #distrust}
+     * returns null.
+     */
     LocalFiles.Surplus surplus() throws StorageException;
 }

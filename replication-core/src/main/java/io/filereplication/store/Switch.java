@@ -26,7 +26,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * One crash-atomic step in which some paths get a new file and others lose theirs. Published names change only in this class.
+ * One crash-atomic step in which some paths get a new file and others lose theirs. Published names change only in this
+ * class.
  *
  * <pre>
  *   1  link each file that loses its path into kept/, and fsync kept/
@@ -36,18 +37,20 @@ import org.slf4j.LoggerFactory;
  *      otherwise by a rename
  * </pre>
  *
- * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2, nothing has changed.
- * After a later crash, {@link #finish} repeats steps 3 and 4. So step 4 needs no fsync of its directories. {@code SwitchCrashTest} shows
- * why each other fsync is needed.
+ * <p>The bytes of new files are already durable before the switch begins. After a crash before the end of step 2,
+ * nothing has changed. After a later crash, {@link #finish} repeats steps 3 and 4. So step 4 needs no fsync of its
+ * directories. {@code SwitchCrashTest} shows why each other fsync is needed.
  *
- * <p>The fsyncs take time, so a change of several paths checks its kept files again after step 2, and revokes the record if one is gone or in
- * doubt. From step 3 on, such a change is completed: a hash that finds damage waits for the switch, and the file is published, marked as possibly corrupt, and repaired.
+ * <p>The fsyncs take time, so a change of several paths checks its kept files again after step 2, and revokes the
+ * record if one is gone or in doubt. From step 3 on, such a change is completed: a hash that finds damage waits for the
+ * switch, and the file is published, marked as possibly corrupt, and repaired.
  *
- * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old file is moved to
- * {@code kept/} in step 3, so its path is empty until step 4. Copying the old file would fail on a full disk, and for a file that cannot be
- * read.
+ * <p>Linux does not allow a hard link to another user's file, and some file systems have no hard links. Such an old
+ * file is moved to {@code kept/} in step 3, so its path is empty until step 4. Copying the old file would fail on a
+ * full disk, and for a file that cannot be read.
  *
- * <p>A path is blocked while one of its segments has a {@linkplain Disk#folding twin} on the disk that this switch does not remove. A twin is a different spelling that the disk treats as the same name, such as {@code A} for {@code a}.
+ * <p>A path is blocked while one of its segments has a {@linkplain Disk#folding twin} on the disk that this switch does
+ * not remove. A twin is a different spelling that the disk treats as the same name, such as {@code A} for {@code a}.
  *
  * <p>Used once, with the store's lock held.
  */
@@ -64,7 +67,10 @@ final class Switch {
     private final Set<FilePath> taken = new LinkedHashSet<>();
     /** The files that this switch removes or replaces, keyed by their path. */
     private final Map<String, Old> old = new LinkedHashMap<>();
-    /** Kept copies of the old files. They stay marked as in use until the journal records the removal, because until then the collector could delete them. */
+    /**
+     * Kept copies of the old files. They stay marked as in use until the journal records the removal, because until
+     * then the collector could delete them.
+     */
     private final List<Kept> copies = new ArrayList<>();
     /** Directories that must be deleted. They are empty once the files below them are gone. */
     private final Set<String> emptied = new TreeSet<>((one, other) -> other.compareTo(one));
@@ -104,7 +110,10 @@ final class Switch {
 
     /** Identifies the published file that a path had. */
     private interface Former {
-        /** Returns the published file that was {@code seen} at the path, or null if another program wrote or changed the file. */
+        /**
+         * Returns the published file that was {@code seen} at the path, or null if another program wrote or changed the
+         * file.
+         */
         @Nullable
         PublishedFile find(FilePath path, Seen seen);
     }
@@ -242,7 +251,10 @@ final class Switch {
         disk.requireChangeable(path.value(), writable);
     }
 
-    /** Returns true if all directories above the path exist. A file in place of a directory is added to {@code inTheWay}. */
+    /**
+     * Returns true if all directories above the path exist. A file in place of a directory is added to
+     * {@code inTheWay}.
+     */
     private boolean parentsExist(FilePath path, List<Old> inTheWay) throws StorageException {
         String name = path.value();
         for (int slash = name.indexOf('/'); slash >= 0; slash = name.indexOf('/', slash + 1)) {
@@ -350,8 +362,8 @@ final class Switch {
     /**
      * Runs the switch. An exception means that nothing has changed.
      *
-     * <p>If the disk fails later, {@link Given#failure} is set for each file that did not get its path. An old file that still
-     * has its name stays published, and the removal is tried again.
+     * <p>If the disk fails later, {@link Given#failure} is set for each file that did not get its path. An old file
+     * that still has its name stays published, and the removal is tried again.
      *
      * @param appliedIndex the manifest's applied index on this node
      * @param isAtomic true if the paths belong to one change
@@ -532,8 +544,8 @@ final class Switch {
     }
 
     /**
-     * Lists a former version of a path as published again if {@code seen} may be a copy of it, as after a restore from a backup. The stamps
-     * differ, so the file is hashed before it is removed.
+     * Lists a former version of a path as published again if {@code seen} may be a copy of it, as after a restore from
+     * a backup. The stamps differ, so the file is hashed before it is removed.
      */
     private void doubtRestored(Seen seen, List<PublishedFile> versions) {
         versions.stream()

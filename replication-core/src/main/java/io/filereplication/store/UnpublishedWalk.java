@@ -16,7 +16,10 @@ import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** One walk of the root, which reports the files with a prefix that this node has not published. See {@link PutStore#unpublished}. */
+/**
+ * One walk of the root, which reports the files with a prefix that this node has not published. See
+ * {@link PutStore#unpublished}.
+ */
 record UnpublishedWalk(Disk disk, NodeLog log, String prefix, Predicate<FilePath> isPublished, Found found) {
     private static final Logger LOG = LoggerFactory.getLogger(UnpublishedWalk.class);
     /** A file system has this directory at its top, and only root may read it. */

@@ -20,21 +20,27 @@ public interface ViewStore extends StoreQueries {
     List<FileEntry> allPublished();
 
     /**
-     * Adds hard links to these files to a view, whether they are published or kept. The files use disk space until the view is deleted.
-     * No switch runs meanwhile, so pass a long list in slices. {@link Disk#show} describes the other parameters and the failures.
+     * Adds hard links to these files to a view, whether they are published or kept. The files use disk space until the
+     * view is deleted. No switch runs meanwhile, so pass a long list in slices. {@link Disk#show} describes the other
+     * parameters and the failures.
      *
-     * @return the first file that is not on this node, or that another program has replaced. If there is one, the caller
-     *     must delete the view, unless {@code created} is empty
+     * @return the first file that is not on this node, or that another program has replaced. If there is one, the
+     *     caller must delete the view, unless {@code created} is empty
      */
     Optional<FileEntry> link(List<FileEntry> files, Path directory, Set<String> created) throws StorageException;
 
-    /** Like {@link #link}, but may link bytes that another program has put at a path. The caller must hash each link. */
+    /**
+     * Like {@link #link}, but may link bytes that another program has put at a path. The caller must hash each link.
+     */
     default Optional<FileEntry> linkUnchecked(List<FileEntry> files, Path directory, Set<String> created)
             throws StorageException {
         return link(files, directory, created);
     }
 
-    /** Returns the inode that {@link #link} would link for each file, in order; 0 if the file is not here. Waits for a running switch. */
+    /**
+     * Returns the inode that {@link #link} would link for each file, in order; 0 if the file is not here. Waits for a
+     * running switch.
+     */
     long[] inodes(List<FileEntry> files);
 
     /** Measures how much space could be freed for new files. Stats every file of the trash, but evicts none. */

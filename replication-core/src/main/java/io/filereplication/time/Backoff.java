@@ -3,8 +3,8 @@ package io.filereplication.time;
 import java.time.Duration;
 
 /**
- * Exponential backoff: the pause between retries doubles from {@code first} up to {@code max}. For 1 s and 5 s, the pauses are 1, 2, 4, 5,
- * 5 ... seconds.
+ * Exponential backoff: the pause between retries doubles from {@code first} up to {@code max}. For 1 s and 5 s, the
+ * pauses are 1, 2, 4, 5, 5 ... seconds.
  */
 public record Backoff(Duration first, Duration max) {
     public Backoff {

@@ -60,8 +60,8 @@ public final class BandwidthLimits<K> {
     /**
      * Takes {@code bytes} for {@code peer} if they may be sent now.
      *
-     * @return 0 if the bytes were taken; otherwise the nanoseconds to wait before the next call, at most one second because a
-     *     limit may change
+     * @return 0 if the bytes were taken; otherwise the nanoseconds to wait before the next call, at most one second
+     *     because a limit may change
      */
     public synchronized long take(K peer, int bytes) {
         long now = ticker.nanoTime();
@@ -82,7 +82,10 @@ public final class BandwidthLimits<K> {
         return Math.max(1, (long) (Math.min(wait, 1) * NANOS_PER_SECOND));
     }
 
-    /** Takes {@code bytes} that were already transferred, even above the limit. Later transfers wait until the excess is paid back. */
+    /**
+     * Takes {@code bytes} that were already transferred, even above the limit. Later transfers wait until the excess is
+     * paid back.
+     */
     public synchronized void charge(K peer, int bytes) {
         long now = ticker.nanoTime();
         node.settle(now);

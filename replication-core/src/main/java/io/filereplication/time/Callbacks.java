@@ -106,8 +106,8 @@ public final class Callbacks {
     }
 
     /**
-     * Returns {@code future}, and lets it complete on a thread of {@link #own}. Parts of the plugin that use the API call
-     * this method before they add callbacks, so that those do not wait behind the application's.
+     * Returns {@code future}, and lets it complete on a thread of {@link #own}. Parts of the plugin that use the API
+     * call this method before they add callbacks, so that those do not wait behind the application's.
      */
     public static <T> CompletableFuture<T> forPlugin(CompletableFuture<T> future) {
         if (future instanceof Callbacks.HandedOver<T> handed) {
@@ -208,7 +208,9 @@ public final class Callbacks {
     private final class HandedOver<T> extends Stage<T> {
         private final List<Running> callers = CALLERS.get();
         private final boolean usesReserve = levels.get(0).unfinished() >= MAX_THREADS;
-        /** Completes when the outcome is known. Has the task that completes this future, if that task lacks a thread. */
+        /**
+         * Completes when the outcome is known. Has the task that completes this future, if that task lacks a thread.
+         */
         private final CompletableFuture<Optional<Runnable>> stalled = new CompletableFuture<>();
 
         private volatile boolean isForPlugin;

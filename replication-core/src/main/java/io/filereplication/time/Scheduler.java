@@ -13,8 +13,8 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
 /**
- * Runs tasks now or later. The production implementation has one timer thread and a bounded pool of workers. A simulation runs
- * all tasks one at a time in virtual time.
+ * Runs tasks now or later. The production implementation has one timer thread and a bounded pool of workers. A
+ * simulation runs all tasks one at a time in virtual time.
  *
  * <p>Thread-safe. An exception of a task is logged and does not stop the scheduler.
  */
@@ -22,7 +22,9 @@ public interface Scheduler extends Ticker, AutoCloseable {
     /** Pause before a retry when the task queue was full. */
     Duration WHEN_FULL = Duration.ofMillis(100);
 
-    /** Runs {@code task} on a worker as soon as one is free. The task may block on I/O. Ignored after {@link #close()}. */
+    /**
+     * Runs {@code task} on a worker as soon as one is free. The task may block on I/O. Ignored after {@link #close()}.
+     */
     void execute(Runnable task);
 
     /** Like {@link #execute}, but returns false and does nothing if too many tasks are waiting. */
@@ -45,15 +47,24 @@ public interface Scheduler extends Ticker, AutoCloseable {
         }
     }
 
-    /** Runs {@code task} on the timer thread after {@code delay}. The task must not block. Ignored after {@link #close()}. */
+    /**
+     * Runs {@code task} on the timer thread after {@code delay}. The task must not block. Ignored after
+     * {@link #close()}.
+     */
     Cancellable schedule(Duration delay, Runnable task);
 
-    /** Runs {@code task} on a worker after {@code delay}, as {@link #executeSoon} does. The task may block. Cancelling works only during the delay. */
+    /**
+     * Runs {@code task} on a worker after {@code delay}, as {@link #executeSoon} does. The task may block. Cancelling
+     * works only during the delay.
+     */
     default Cancellable executeAfter(Duration delay, Runnable task) {
         return schedule(delay, () -> executeSoon(task));
     }
 
-    /** Like {@link #executeAfter}, for the next run of a periodic check. The check may run up to 125 ms earlier or later, together with others. */
+    /**
+     * Like {@link #executeAfter}, for the next run of a periodic check. The check may run up to 125 ms earlier or
+     * later, together with others.
+     */
     default void executeAgain(Duration interval, Runnable check) {
         executeAfter(interval, check);
     }
@@ -81,7 +92,10 @@ public interface Scheduler extends Ticker, AutoCloseable {
         return Timeouts.failAfter(timeout, future);
     }
 
-    /** Returns true if a {@link SerialExecutor} may run a task on its caller. Tests return false too, to get the delays of a busy executor. */
+    /**
+     * Returns true if a {@link SerialExecutor} may run a task on its caller. Tests return false too, to get the delays
+     * of a busy executor.
+     */
     default boolean mayRunOnCaller() {
         return true;
     }
@@ -91,7 +105,10 @@ public interface Scheduler extends Ticker, AutoCloseable {
         return new ReentrantLock(true);
     }
 
-    /** The default number of threads in {@link #forEach}. Steps that also compute would delay Raft's threads if there were more. */
+    /**
+     * The default number of threads in {@link #forEach}. Steps that also compute would delay Raft's threads if there
+     * were more.
+     */
     int LOOP_THREADS = 16;
 
     /** Like {@link #forEach(List, int, Consumer)} with {@link #LOOP_THREADS}. */
@@ -101,21 +118,28 @@ public interface Scheduler extends Ticker, AutoCloseable {
 
     /**
      * Runs {@code step} for each item and returns when all have ended. Meant for steps that block, for example on a
-     * disk. In production, idle workers run some steps in parallel, on at most {@code maxThreads} threads with the caller's.
+     * disk. In production, idle workers run some steps in parallel, on at most {@code maxThreads} threads with the
+     * caller's.
      *
-     * <p>If a step throws, no further step begins and this method throws the exception. An interrupt does not stop the loop;
-     * the thread's interrupt flag is still set on return.
+     * <p>If a step throws, no further step begins and this method throws the exception. An interrupt does not stop the
+     * loop; the thread's interrupt flag is still set on return.
      */
     default <T> void forEach(List<T> items, int maxThreads, Consumer<T> step) {
         items.forEach(step);
     }
 
-    /** Like {@link #forEach(List, int, Consumer)} for steps that are known to take long: other workers join before the first step ends. */
+    /**
+     * Like {@link #forEach(List, int, Consumer)} for steps that are known to take long: other workers join before the
+     * first step ends.
+     */
     default <T> void forEachLong(List<T> items, int maxThreads, Consumer<T> step) {
         items.forEach(step);
     }
 
-    /** Interrupts running tasks, drops waiting ones, and waits for a limited time until all threads have ended. Idempotent. */
+    /**
+     * Interrupts running tasks, drops waiting ones, and waits for a limited time until all threads have ended.
+     * Idempotent.
+     */
     @Override
     void close();
 

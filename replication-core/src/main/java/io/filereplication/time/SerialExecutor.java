@@ -11,8 +11,9 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs tasks in order, one at a time. Each task sees the writes of the earlier ones, so state that only these tasks use needs no lock. The tasks
- * run on the workers of a {@link Scheduler}, or on a caller that allows it. They must not block.
+ * Runs tasks in order, one at a time. Each task sees the writes of the earlier ones, so state that only these tasks use
+ * needs no lock. The tasks run on the workers of a {@link Scheduler}, or on a caller that allows it. They must not
+ * block.
  *
  * <p>Thread-safe. Needs no closing. A task that throws does not stop the later ones.
  */
@@ -48,8 +49,9 @@ public final class SerialExecutor implements Executor {
     }
 
     /**
-     * Like {@link #execute}, but runs the task on this thread if no other task runs or waits, which saves a thread switch. The caller waits
-     * for another task only if more than {@value #MAX_WAITING} are waiting: it then runs the oldest, so that the backlog is bounded.
+     * Like {@link #execute}, but runs the task on this thread if no other task runs or waits, which saves a thread
+     * switch. The caller waits for another task only if more than {@value #MAX_WAITING} are waiting: it then runs the
+     * oldest, so that the backlog is bounded.
      */
     public void executeHereIfIdle(Runnable task) {
         boolean isInTask = turn.isHeldByCurrentThread();
@@ -69,7 +71,10 @@ public final class SerialExecutor implements Executor {
         }
     }
 
-    /** Runs the waiting tasks and then {@code task} on this thread, and returns its result. Must not be called by a task. */
+    /**
+     * Runs the waiting tasks and then {@code task} on this thread, and returns its result. Must not be called by a
+     * task.
+     */
     public <T extends @Nullable Object> T call(Supplier<T> task) {
         if (turn.isHeldByCurrentThread()) {
             throw new IllegalStateException("A task cannot wait for a later one");

@@ -40,8 +40,9 @@ final class SharedLoop<T> {
     }
 
     /**
-     * Returns when {@code step} has ended for every item. If a step throws, no further step begins, and the exception is thrown
-     * here after the running steps have ended. An interrupt does not end the wait; the interrupt flag is still set on return.
+     * Returns when {@code step} has ended for every item. If a step throws, no further step begins, and the exception
+     * is thrown here after the running steps have ended. An interrupt does not end the wait; the interrupt flag is
+     * still set on return.
      */
     static <T> void run(List<T> items, Scheduler scheduler, int maxThreads, Consumer<T> step) {
         SharedLoop<T> loop = new SharedLoop<>(items, step, scheduler, maxThreads);

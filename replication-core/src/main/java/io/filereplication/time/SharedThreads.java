@@ -8,11 +8,12 @@ import org.jspecify.annotations.Nullable;
 /**
  * One timer thread and one pool of workers for many {@link Scheduler}s, such as one for each Raft group.
  *
- * <p>A scheduler whose tasks block never delays another; see {@link WorkerPool}. That includes scheduled tasks: the timer thread only
- * passes them to a worker, which runs those of one scheduler in order. All threads end when the last scheduler is closed.
+ * <p>A scheduler whose tasks block never delays another; see {@link WorkerPool}. That includes scheduled tasks: the
+ * timer thread only passes them to a worker, which runs those of one scheduler in order. All threads end when the last
+ * scheduler is closed.
  *
- * <p>With a pool for each group, periodic checks would keep idle threads alive. One bounded pool could be filled by a group whose disk
- * hangs.
+ * <p>With a pool for each group, periodic checks would keep idle threads alive. One bounded pool could be filled by a
+ * group whose disk hangs.
  *
  * <p>Thread-safe.
  */
@@ -25,12 +26,17 @@ public final class SharedThreads {
 
     private int openSchedulers;
 
-    /** The threads are daemons with the names {@code name-timer} and {@code name-worker-n}. A busy worker has its scheduler's label. */
+    /**
+     * The threads are daemons with the names {@code name-timer} and {@code name-worker-n}. A busy worker has its
+     * scheduler's label.
+     */
     public SharedThreads(String name) {
         this.name = Objects.requireNonNull(name, "name");
     }
 
-    /** Creates a scheduler that runs at most {@code maxWorkers} tasks at a time. Closing it does not affect the others. */
+    /**
+     * Creates a scheduler that runs at most {@code maxWorkers} tasks at a time. Closing it does not affect the others.
+     */
     public Scheduler newScheduler(String label, int maxWorkers) {
         return new ThreadScheduler(label, maxWorkers, this);
     }

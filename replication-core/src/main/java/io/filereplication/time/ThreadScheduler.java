@@ -16,7 +16,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The {@link Scheduler} of a running node. It limits its parallel tasks, and takes the threads from {@link SharedThreads}.
+ * The {@link Scheduler} of a running node. It limits its parallel tasks, and takes the threads from
+ * {@link SharedThreads}.
  *
  * <p>At most {@value #MAX_WAITING_TASKS} tasks wait for a worker. Further tasks are rejected with
  * {@link RejectedExecutionException}, because so many tasks mean that a caller does not bound its work.
@@ -36,7 +37,10 @@ public final class ThreadScheduler implements Scheduler {
     private final TaskQueue tasks;
     private final TaskQueue dueTasks;
 
-    /** Scheduled tasks that have not started. Closing cancels them, or the timer would retain their owner. Guarded by this, like the next field. */
+    /**
+     * Scheduled tasks that have not started. Closing cancels them, or the timer would retain their owner. Guarded by
+     * this, like the next field.
+     */
     private final Set<Timed> pending = new HashSet<>();
 
     private boolean isClosed;
@@ -79,7 +83,9 @@ public final class ThreadScheduler implements Scheduler {
         return timed;
     }
 
-    /** Waking a thread costs more than most checks, so those of all groups run at the same few moments of each second. */
+    /**
+     * Waking a thread costs more than most checks, so those of all groups run at the same few moments of each second.
+     */
     @Override
     public void executeAgain(Duration interval, Runnable check) {
         executeAfter(aligned(interval, nanoTime()), check);

@@ -20,11 +20,13 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Worker threads that many executors share. Each executor has its own queue and its own limit of parallel tasks, and the pool grows
- * up to the sum of these limits. So an executor whose tasks block never delays another, and an idle executor has no thread.
+ * Worker threads that many executors share. Each executor has its own queue and its own limit of parallel tasks, and
+ * the pool grows up to the sum of these limits. So an executor whose tasks block never delays another, and an idle
+ * executor has no thread.
  *
- * <p>The pool wakes or starts one worker at a time, and that worker wakes the next if tasks are still waiting. A burst of short tasks,
- * such as the periodic checks of many groups, therefore needs few threads. A worker ends after {@value #IDLE_SECONDS} idle seconds.
+ * <p>The pool wakes or starts one worker at a time, and that worker wakes the next if tasks are still waiting. A burst
+ * of short tasks, such as the periodic checks of many groups, therefore needs few threads. A worker ends after
+ * {@value #IDLE_SECONDS} idle seconds.
  *
  * <p>Thread-safe.
  */
@@ -34,9 +36,9 @@ public final class WorkerPool {
 
     private final ThreadPoolExecutor workers;
     /**
-     * Tracks the threads until they have ended, because an executor reports its termination slightly earlier. Weak, so that threads that have
-     * ended or could not start are forgotten. Overriding {@link Thread#start} would not track them, because the executors of Java 21 do not
-     * call that method.
+     * Tracks the threads until they have ended, because an executor reports its termination slightly earlier. Weak, so
+     * that threads that have ended or could not start are forgotten. Overriding {@link Thread#start} would not track
+     * them, because the executors of Java 21 do not call that method.
      */
     private final Set<Thread> threads = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
@@ -45,7 +47,10 @@ public final class WorkerPool {
     /** True from the wake-up of a worker until that worker runs. */
     private boolean isWaking;
 
-    /** The threads are daemons. An idle one has the name {@code name-worker-n}, and a busy one the label of its executor. */
+    /**
+     * The threads are daemons. An idle one has the name {@code name-worker-n}, and a busy one the label of its
+     * executor.
+     */
     public WorkerPool(String name) {
         this(name, Thread::new);
     }
@@ -71,7 +76,10 @@ public final class WorkerPool {
         return thread;
     }
 
-    /** Creates an executor that starts its tasks in order, at most {@code maxWorkers} at a time. It rejects no task, and needs no closing. */
+    /**
+     * Creates an executor that starts its tasks in order, at most {@code maxWorkers} at a time. It rejects no task, and
+     * needs no closing.
+     */
     public Executor newExecutor(String label, int maxWorkers) {
         return newQueue(label, maxWorkers);
     }
@@ -80,7 +88,10 @@ public final class WorkerPool {
         return new TaskQueue(label, maxWorkers);
     }
 
-    /** From now on, a worker ends as soon as it is idle. The executors keep working. Neither interrupts a task nor waits. */
+    /**
+     * From now on, a worker ends as soon as it is idle. The executors keep working. Neither interrupts a task nor
+     * waits.
+     */
     public void releaseIdleWorkers() {
         workers.setKeepAliveTime(1, TimeUnit.NANOSECONDS);
     }

@@ -53,18 +53,20 @@ import org.slf4j.LoggerFactory;
  *   trash/17/NAME    one of these files, with the name that it had in kept/
  * </pre>
  *
- * <p>A file is in the trash if its directory has both its entry and its bytes. The list is durable before the first file arrives, and a
- * file leaves by being deleted, so no crash needs a repair. The heap has one {@link TrashBatch} for each directory. The entries stay on the
- * disk, because a mass delete must not need more heap than the files did. The price is that a start reads all lists.
+ * <p>A file is in the trash if its directory has both its entry and its bytes. The list is durable before the first
+ * file arrives, and a file leaves by being deleted, so no crash needs a repair. The heap has one {@link TrashBatch} for
+ * each directory. The entries stay on the disk, because a mass delete must not need more heap than the files did. The
+ * price is that a start reads all lists.
  *
- * <p>A lost file waits in {@code kept/} until its round is over, and the collector then brings it here. For users it is in the trash
- * from the start, so listings and sizes include the waiting files.
+ * <p>A lost file waits in {@code kept/} until its round is over, and the collector then brings it here. For users it is
+ * in the trash from the start, so listings and sizes include the waiting files.
  *
- * <p>Files leave when their time is over, when they are published again, and on request. The oldest leave early if the trash is too large
- * or a new file needs the space.
+ * <p>Files leave when their time is over, when they are published again, and on request. The oldest leave early if the
+ * trash is too large or a new file needs the space.
  *
- * <p>The detour through {@code kept/} spares each switch the three fsyncs of a new directory, and keeps all promised files in one place,
- * where older builds find them too. In one flat directory, an old list could delete the file of a later delete.
+ * <p>The detour through {@code kept/} spares each switch the three fsyncs of a new directory, and keeps all promised
+ * files in one place, where older builds find them too. In one flat directory, an old list could delete the file of a
+ * later delete.
  *
  * <p>Thread-safe. Readers take no lock.
  */
@@ -91,12 +93,18 @@ public final class Trash {
     private final Lock changing;
 
     private final NavigableMap<Long, TrashBatch> batches = new ConcurrentSkipListMap<>();
-    /** For each directory, the sorted {@linkplain #fingerprint fingerprints} of the large files that this process knows to be intact. */
+    /**
+     * For each directory, the sorted {@linkplain #fingerprint fingerprints} of the large files that this process knows
+     * to be intact.
+     */
     private final Map<Long, long[]> verified = new ConcurrentHashMap<>();
     /** Files that {@link #dropRestored} deletes. */
     private final Queue<Restored> restored = new ConcurrentLinkedQueue<>();
 
-    /** Directories that have lost a file since their last fsync and summary. After a power loss, that file could be back. */
+    /**
+     * Directories that have lost a file since their last fsync and summary. After a power loss, that file could be
+     * back.
+     */
     private final Set<Long> outdated = ConcurrentHashMap.newKeySet();
 
     /** Directories whose list could not be read at the start. */
@@ -127,7 +135,10 @@ public final class Trash {
         this.changing = scheduler.newLock();
     }
 
-    /** A published file, which directories up to {@code lastNumber} need not keep. A later one may have it for a later delete. */
+    /**
+     * A published file, which directories up to {@code lastNumber} need not keep. A later one may have it for a later
+     * delete.
+     */
     private record Restored(FileEntry entry, long lastNumber) {}
 
     /** A file of the trash. */
@@ -143,7 +154,9 @@ public final class Trash {
         boolean move(DeletedFile file, String place);
     }
 
-    /** Reads the directories of earlier processes. One that cannot be read is logged, and each collection tries again. */
+    /**
+     * Reads the directories of earlier processes. One that cannot be read is logged, and each collection tries again.
+     */
     public void load() throws StorageException {
         maxBytes = limits.maxBytes(disk.space().totalBytes());
         for (long number : TrashBatch.numbers(disk)) {
@@ -185,7 +198,9 @@ public final class Trash {
         return files;
     }
 
-    /** Lists the files whose paths begin with {@code prefix}, merged with those that are {@code waiting} to come here. */
+    /**
+     * Lists the files whose paths begin with {@code prefix}, merged with those that are {@code waiting} to come here.
+     */
     public Stream<DeletedFile> list(String prefix, Stream<DeletedFile> waiting) {
         List<DeletedFile> some =
                 waiting.filter(file -> file.entry().path().startsWith(prefix)).toList();
@@ -201,7 +216,10 @@ public final class Trash {
         return false;
     }
 
-    /** Returns those of the entries that are here. Another registration of the same content does not count, nor does an unreadable directory. */
+    /**
+     * Returns those of the entries that are here. Another registration of the same content does not count, nor does an
+     * unreadable directory.
+     */
     public Set<FileEntry> arrivedAmong(Set<FileEntry> entries) {
         List<Long> numbers = entries.stream()
                 .flatMap(entry -> places(entry).stream())
@@ -292,7 +310,9 @@ public final class Trash {
         return batches.values().stream().mapToLong(batch -> batch.countedBytes).sum();
     }
 
-    /** Returns true if the file belongs here. One that is larger than the whole trash would only push out all others. */
+    /**
+     * Returns true if the file belongs here. One that is larger than the whole trash would only push out all others.
+     */
     public boolean takes(DeletedFile file) {
         return !isExpired(file.at()) && TrashLimits.countedBytes(file.entry().sizeBytes()) <= maxBytes;
     }
@@ -339,7 +359,10 @@ public final class Trash {
                 .toList();
     }
 
-    /** Opens this content of the path, or returns null. A large file must be known to be intact; the caller hashes a small one. */
+    /**
+     * Opens this content of the path, or returns null. A large file must be known to be intact; the caller hashes a
+     * small one.
+     */
     public Disk.@Nullable Reader open(FilePath path, Sha256 sha256, long sizeBytes) throws StorageException {
         for (Place place : places(path, sha256, sizeBytes, null)) {
             Disk.Reader in = disk.mayBeFile(place.onDisk()) ? disk.read(place.onDisk()) : null;
@@ -415,7 +438,9 @@ public final class Trash {
         }
     }
 
-    /** Deletes the files whose time is over. Also notices a larger disk, and directories that an operator has deleted. */
+    /**
+     * Deletes the files whose time is over. Also notices a larger disk, and directories that an operator has deleted.
+     */
     public void expire() throws StorageException {
         maxBytes = limits.maxBytes(disk.space().totalBytes());
         changing.lock();
@@ -440,7 +465,10 @@ public final class Trash {
         var unused = evict(countedBytes() - maxBytes, 0, (number, file) -> true);
     }
 
-    /** Deletes the oldest files that have no other name, until this many bytes and inodes are free. Returns false if there are too few. */
+    /**
+     * Deletes the oldest files that have no other name, until this many bytes and inodes are free. Returns false if
+     * there are too few.
+     */
     public boolean free(long bytes, long inodes) {
         return evict(bytes, inodes, this::freesSpace);
     }
@@ -476,7 +504,10 @@ public final class Trash {
         }
     }
 
-    /** Deletes the files whose paths begin with {@code prefix} and are meant. Without a prefix, also those that no list names. Durable on return. Returns their sizes. */
+    /**
+     * Deletes the files whose paths begin with {@code prefix} and are meant. Without a prefix, also those that no list
+     * names. Durable on return. Returns their sizes.
+     */
     public LongSummaryStatistics empty(String prefix, Predicate<FilePath> isMeant) throws StorageException {
         LongSummaryStatistics sizes = new LongSummaryStatistics();
         changing.lock();
@@ -564,7 +595,8 @@ public final class Trash {
     }
 
     /**
-     * Offers each file of a directory to {@code goes}, the oldest first, and deletes it if that returns true. Requires the lock.
+     * Offers each file of a directory to {@code goes}, the oldest first, and deletes it if that returns true. Requires
+     * the lock.
      *
      * @param gone is called after each deletion
      * @return false if the disk has failed, which is logged

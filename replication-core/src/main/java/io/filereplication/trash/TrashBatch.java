@@ -18,8 +18,8 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The summary of one directory of the {@link Trash}. It is all that the heap knows of the directory's files, and rules out most lookups
- * without I/O. Immutable.
+ * The summary of one directory of the {@link Trash}. It is all that the heap knows of the directory's files, and rules
+ * out most lookups without I/O. Immutable.
  */
 final class TrashBatch {
     static final String LIST = "list";
@@ -44,7 +44,10 @@ final class TrashBatch {
     final long maxCreatedMillis;
     /** Sorted hashes of the names of the files above 1 MiB. */
     private final int[] large;
-    /** A Bloom filter of the names. Members request new files from each other before they are here, and without a creation time. */
+    /**
+     * A Bloom filter of the names. Members request new files from each other before they are here, and without a
+     * creation time.
+     */
     private final BitSet names;
 
     /** {@code present} is in path order, and not empty. */
@@ -139,7 +142,10 @@ final class TrashBatch {
         return compare(first, prefix) <= 0 && compare(last, prefix) >= 0;
     }
 
-    /** Negative if the path comes before all paths with the prefix, 0 if it has the prefix, positive if it comes after them. */
+    /**
+     * Negative if the path comes before all paths with the prefix, 0 if it has the prefix, positive if it comes after
+     * them.
+     */
     static int compare(FilePath path, String prefix) {
         return path.startsWith(prefix)
                 ? 0

@@ -9,9 +9,11 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Reads the list of one directory of the {@link Trash}, a few entries at a time. A list is written once and never changed.
+ * Reads the list of one directory of the {@link Trash}, a few entries at a time. A list is written once and never
+ * changed.
  *
- * <p><b>Format:</b> magic (8 bytes), version (4), then records as in the journal, with only {@code deleted} files, in path order.
+ * <p><b>Format:</b> magic (8 bytes), version (4), then records as in the journal, with only {@code deleted} files, in
+ * path order.
  *
  * <p>Not thread-safe. No file stays open between calls, so any number of lists can be merged.
  */

@@ -21,8 +21,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Merges the lists of the {@link Trash} into one sequence, sorted by path and then by time. A content that a path has lost several times
- * appears once, with the last time. The heap holds a few entries of each list. Not thread-safe.
+ * Merges the lists of the {@link Trash} into one sequence, sorted by path and then by time. A content that a path has
+ * lost several times appears once, with the last time. The heap holds a few entries of each list. Not thread-safe.
  */
 final class TrashListing extends Spliterators.AbstractSpliterator<DeletedFile> {
     static final Comparator<DeletedFile> BY_PATH =

@@ -35,8 +35,8 @@ public final class ClientHandshake {
     }
 
     /**
-     * Verifies the server's {@code response} and returns the session. The client proves to the server that it knows the secret
-     * with its first request.
+     * Verifies the server's {@code response} and returns the session. The client proves to the server that it knows the
+     * secret with its first request.
      *
      * @throws WireException of any kind. A response to another hello counts as forged
      */

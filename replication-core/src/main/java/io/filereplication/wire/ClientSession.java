@@ -19,7 +19,10 @@ public final class ClientSession {
         this.keys = keys;
     }
 
-    /** Creates a request with a new counter for 1 to {@link Protocol#MAX_ITEMS} ranges, together at most {@link Protocol#MAX_RESPONSE_BYTES} bytes. */
+    /**
+     * Creates a request with a new counter for 1 to {@link Protocol#MAX_ITEMS} ranges, together at most
+     * {@link Protocol#MAX_RESPONSE_BYTES} bytes.
+     */
     public Request request(List<WantedRange> items) {
         long bytes = items.stream().mapToLong(WantedRange::length).sum();
         if (items.isEmpty() || items.size() > Protocol.MAX_ITEMS || bytes > Protocol.MAX_RESPONSE_BYTES) {
@@ -59,7 +62,9 @@ public final class ClientSession {
         return lastCounter.get();
     }
 
-    /** Returns true if the session uses the current primary secret of {@code credentials}. If false, open a new session. */
+    /**
+     * Returns true if the session uses the current primary secret of {@code credentials}. If false, open a new session.
+     */
     public boolean usesPrimaryOf(Credentials credentials) {
         return credentials.secrets().primary().isSameAs(secret);
     }

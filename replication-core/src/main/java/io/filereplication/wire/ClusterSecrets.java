@@ -15,20 +15,23 @@ import org.jspecify.annotations.Nullable;
  * accepts the others.
  *
  * <p>To rotate without downtime:
+ *
  * <ol>
- * <li>Add the new secret after the old one on every node.
- * <li>Move the new secret to the first place on every node.
- * <li>Remove the old secret. This ends the sessions and the TLS connections that began with it.
+ *   <li>Add the new secret after the old one on every node.
+ *   <li>Move the new secret to the first place on every node.
+ *   <li>Remove the old secret. This ends the sessions and the TLS connections that began with it.
  * </ol>
  *
- * <p>A secret has at least {@value #MIN_SECRET_BYTES} bytes. Secrets never appear in {@link #toString()}, log lines or errors.
+ * <p>A secret has at least {@value #MIN_SECRET_BYTES} bytes. Secrets never appear in {@link #toString()}, log lines or
+ * errors.
  *
  * <p>A file or environment variable has one of two forms:
+ *
  * <ul>
- * <li>Lines {@code keyId:secret}. The first secret is primary. A secret is hexadecimal (an even number of digits, at least 64)
- *     or Base64. Empty lines and lines that begin with {@code #} are ignored.
- * <li>One line without a colon. Its characters are the secret, with the id {@code default}. A byte order mark
- *     before them is part of the secret, and causes a warning.
+ *   <li>Lines {@code keyId:secret}. The first secret is primary. A secret is hexadecimal (an even number of digits, at
+ *       least 64) or Base64. Empty lines and lines that begin with {@code #} are ignored.
+ *   <li>One line without a colon. Its characters are the secret, with the id {@code default}. A byte order mark before
+ *       them is part of the secret, and causes a warning.
  * </ul>
  *
  * <p>Thread-safe. A changed file is reloaded. The file's attributes are checked at most once a second, when a secret is
@@ -53,7 +56,10 @@ public final class ClusterSecrets {
         this.file = file;
     }
 
-    /** Creates a single, primary secret. Throws {@link IllegalArgumentException} if the secret is too short or the id is invalid. */
+    /**
+     * Creates a single, primary secret. Throws {@link IllegalArgumentException} if the secret is too short or the id is
+     * invalid.
+     */
     public static ClusterSecrets of(String keyId, byte[] secret) {
         return new ClusterSecrets(List.of(new ClusterSecret(keyId, secret)), null);
     }
@@ -74,8 +80,8 @@ public final class ClusterSecrets {
     /**
      * Reads the secrets from {@code file} and reloads them when the file changes.
      *
-     * @throws IOException if the file is unreadable or malformed, or if users other than the owner and the group have any
-     *     access; for a symbolic link, the target is checked
+     * @throws IOException if the file is unreadable or malformed, or if users other than the owner and the group have
+     *     any access; for a symbolic link, the target is checked
      */
     public static ClusterSecrets fromFile(Path file) throws IOException {
         return fromFile(file, System::nanoTime);
@@ -85,7 +91,10 @@ public final class ClusterSecrets {
         return new ClusterSecrets(List.of(), SecretsFile.open(file, nanoTime));
     }
 
-    /** Reads the secrets from the environment variable {@value #ENVIRONMENT_VARIABLE}. Throws {@link IOException} if it is missing. */
+    /**
+     * Reads the secrets from the environment variable {@value #ENVIRONMENT_VARIABLE}. Throws {@link IOException} if it
+     * is missing.
+     */
     public static ClusterSecrets fromEnvironment() throws IOException {
         String text = System.getenv(ENVIRONMENT_VARIABLE);
         if (text == null) {

@@ -13,8 +13,8 @@ import java.util.Objects;
  * pair of nodes.
  *
  * @param secrets the secrets of the cluster
- * @param clusterName distinguishes clusters with the same secret; may be empty, at most {@value #MAX_CLUSTER_NAME_BYTES} UTF-8
- *     bytes
+ * @param clusterName distinguishes clusters with the same secret; may be empty, at most
+ *     {@value #MAX_CLUSTER_NAME_BYTES} UTF-8 bytes
  * @param group the Raft group whose files or snapshots are exchanged
  * @param self this node
  * @param forSnapshots true if the proof names {@link GroupId#ofSnapshots} instead of the group

@@ -40,8 +40,8 @@ final class HoldCodec {
     static final int RESPONSE_BYTES = 1 + 8 + 8;
 
     /**
-     * Builds up to 0.3.0 take this bit for a part of the length, and so reject the request as malformed. The flag marks the exception (a
-     * move or a copy), so that the request of a put is the same for every build.
+     * Builds up to 0.3.0 take this bit for a part of the length, and so reject the request as malformed. The flag marks
+     * the exception (a move or a copy), so that the request of a put is the same for every build.
      */
     private static final int MAY_TRUST = 0x8000;
     /** Builds up to 0.3.0 reject this bit in the same way. */

@@ -16,8 +16,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Derives the key for each kind of message with HKDF-SHA256 (RFC 5869) from the cluster secret. A key has 32 bytes.
  *
- * <p>The salt is the client nonce for hellos, and the client nonce followed by the server nonce for all other messages. The
- * {@code info} names everything that the key is bound to.
+ * <p>The salt is the client nonce for hellos, and the client nonce followed by the server nonce for all other messages.
+ * The {@code info} names everything that the key is bound to.
  *
  * <pre>
  * info, one field after another:

@@ -6,8 +6,8 @@ import io.filereplication.PrefixDigests;
  * The constants of the protocol. Both sides must agree on them, so none is a setting.
  *
  * <p>All numbers on the wire are big-endian. The class that writes a message also shows its layout: {@code Hello},
- * {@code HelloResponse}, {@code RequestCodec}, {@link ResponseSealer}, {@link Unproven}. {@code KeySchedule} shows how the keys are
- * derived.
+ * {@code HelloResponse}, {@code RequestCodec}, {@link ResponseSealer}, {@link Unproven}. {@code KeySchedule} shows how
+ * the keys are derived.
  */
 public final class Protocol {
     /** Lowest and highest version that this build supports. */

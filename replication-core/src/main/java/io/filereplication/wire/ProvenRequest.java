@@ -9,12 +9,14 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * An authenticated request: its sender has proven that it knows the cluster secret.
+ *
  * <p>Not thread-safe.
  *
  * @param client the node that sent the request
- * @param hasSessionsVersion true if the request has its session's version. Otherwise reject it with {@link RefusalCode#VERSION}
- * @param kind {@link MessageKind#REQUEST} has {@link #items}, {@link MessageKind#HOLD} has {@link #filesToHold}, and {@link
- *     MessageKind#SNAPSHOTS} has {@link #lease}
+ * @param hasSessionsVersion true if the request has its session's version. Otherwise reject it with
+ *     {@link RefusalCode#VERSION}
+ * @param kind {@link MessageKind#REQUEST} has {@link #items}, {@link MessageKind#HOLD} has {@link #filesToHold}, and
+ *     {@link MessageKind#SNAPSHOTS} has {@link #lease}
  * @param body the part between header and tag, which has {@code count} items or files
  * @param response seals the messages of the response
  */

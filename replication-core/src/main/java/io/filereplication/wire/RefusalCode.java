@@ -9,7 +9,10 @@ import org.jspecify.annotations.Nullable;
 public enum RefusalCode {
     /** This node has no complete copy of the content. */
     FILE_NOT_HERE(1),
-    /** No transfer permit is free, the file is being verified, or the disk of a relay has just failed to store it. Retry soon. */
+    /**
+     * No transfer permit is free, the file is being verified, or the disk of a relay has just failed to store it. Retry
+     * soon.
+     */
     BUSY(2),
     /** The file cannot be read from that offset. */
     BAD_OFFSET(3),

@@ -6,8 +6,8 @@ import java.util.BitSet;
  * A sliding window that detects replayed request counters in a session. Remembers the last {@value #WIDTH} counters up
  * to the highest. Older counters are rejected, so no counter is accepted twice. Not thread-safe.
  *
- * <p>Freshness comes from nonces and counters. Timestamps would need a tolerance that is shorter than the memory of nonces, and longer than
- * any clock error.
+ * <p>Freshness comes from nonces and counters. Timestamps would need a tolerance that is shorter than the memory of
+ * nonces, and longer than any clock error.
  */
 public final class ReplayWindow {
     /** Number of counters that are remembered, counted back from the highest. */
@@ -16,7 +16,10 @@ public final class ReplayWindow {
     private final BitSet seen = new BitSet(WIDTH);
     private long highest;
 
-    /** Marks {@code counter} as used and returns true. Returns false if it was used before, is too old, or is not positive. */
+    /**
+     * Marks {@code counter} as used and returns true. Returns false if it was used before, is too old, or is not
+     * positive.
+     */
     public boolean accept(long counter) {
         if (counter <= 0 || counter <= highest - WIDTH) {
             return false;

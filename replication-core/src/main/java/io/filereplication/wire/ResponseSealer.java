@@ -66,7 +66,9 @@ public final class ResponseSealer {
         this.counter = counter;
     }
 
-    /** Announces the bytes of {@code item} from {@code offset}. {@code prefix} is the digest of the bytes before them. */
+    /**
+     * Announces the bytes of {@code item} from {@code offset}. {@code prefix} is the digest of the bytes before them.
+     */
     public void acknowledgement(ByteBuffer target, int item, long offset, long length, Sha256 prefix) {
         int start = begin(target, MessageKind.ACKNOWLEDGEMENT, item);
         target.putLong(offset).putLong(length);
@@ -87,8 +89,8 @@ public final class ResponseSealer {
     }
 
     /**
-     * Writes the {@link Protocol#FRAME_HEADER_BYTES} before {@code length} data bytes of {@code item}. {@code prefixAtEnd} is
-     * the digest of the file up to the end of the data.
+     * Writes the {@link Protocol#FRAME_HEADER_BYTES} before {@code length} data bytes of {@code item}.
+     * {@code prefixAtEnd} is the digest of the file up to the end of the data.
      */
     public void frameHeader(ByteBuffer target, int item, long offset, int length, Sha256 prefixAtEnd) {
         int start = begin(target, MessageKind.FRAME, item);

@@ -104,7 +104,10 @@ final class SecretsFile {
         }
     }
 
-    /** Returns the attributes that reveal a change. For a symbolic link, these are the attributes of the target, because only they protect the content. */
+    /**
+     * Returns the attributes that reveal a change. For a symbolic link, these are the attributes of the target, because
+     * only they protect the content.
+     */
     private static Stat stat(Path path) throws IOException {
         try {
             PosixFileAttributes attributes = Files.readAttributes(path, PosixFileAttributes.class);

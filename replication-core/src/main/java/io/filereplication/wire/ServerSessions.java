@@ -26,8 +26,8 @@ import org.jspecify.annotations.Nullable;
  * They never evict a proven session, nor an unproven one whose handshake may still be in progress. If the table is
  * full, the hello response says so.
  *
- * <p>A hello without a valid tag stores nothing. A hello opens at most one session while it is remembered, so that a recorded
- * hello is useless to an attacker.
+ * <p>A hello without a valid tag stores nothing. A hello opens at most one session while it is remembered, so that a
+ * recorded hello is useless to an attacker.
  *
  * <p>Thread-safe; nothing blocks. No MAC is computed while the lock is held.
  */
@@ -42,8 +42,8 @@ public final class ServerSessions {
     public static final int MAX_PROVEN_PER_NODE = 8;
 
     /**
-     * Time reserved for a handshake. During this time, no later session evicts the session. Otherwise a few recorded hellos could end a
-     * genuine handshake. A second round trip would prevent that too, but would delay every session.
+     * Time reserved for a handshake. During this time, no later session evicts the session. Otherwise a few recorded
+     * hellos could end a genuine handshake. A second round trip would prevent that too, but would delay every session.
      */
     static final long UNDER_WAY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
@@ -78,8 +78,8 @@ public final class ServerSessions {
     }
 
     /**
-     * Loads the algorithms of a handshake, so that the first one need not wait for them. This takes more than 0.1 s, mostly because Java
-     * verifies the signature of Bouncy Castle's jar.
+     * Loads the algorithms of a handshake, so that the first one need not wait for them. This takes more than 0.1 s,
+     * mostly because Java verifies the signature of Bouncy Castle's jar.
      */
     public static void loadAlgorithms() {
         NodeId nobody = NodeId.of("nobody");
@@ -202,8 +202,8 @@ public final class ServerSessions {
      * Verifies a request: its tag, its session, and that its counter was not used before. The items are read later.
      *
      * <p>The session of a member becomes proven. The session of any other node stays unproven or becomes unproven
-     * again. Such a session continues if the node becomes a member and soon expires otherwise. Ending it at once would make the other
-     * requests of a new member fail like those of a stranger.
+     * again. Such a session continues if the node becomes a member and soon expires otherwise. Ending it at once would
+     * make the other requests of a new member fail like those of a stranger.
      *
      * @throws WireException if the sender must get the uniform rejection
      */

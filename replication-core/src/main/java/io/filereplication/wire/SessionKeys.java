@@ -9,7 +9,10 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import javax.crypto.spec.SecretKeySpec;
 
-/** The id and the version of one session, and the keys that are derived from them, one for each kind of message. Thread-safe; never printed. */
+/**
+ * The id and the version of one session, and the keys that are derived from them, one for each kind of message.
+ * Thread-safe; never printed.
+ */
 final class SessionKeys {
     /** The kinds of messages within a session. */
     static final Set<MessageKind> KINDS = Collections.unmodifiableSet(
@@ -29,7 +32,10 @@ final class SessionKeys {
         this.keys = keys;
     }
 
-    /** Writes the beginning that requests and the messages of responses share. {@code number} is that of the files, or of one file. */
+    /**
+     * Writes the beginning that requests and the messages of responses share. {@code number} is that of the files, or
+     * of one file.
+     */
     void writeHeader(ByteBuffer out, MessageKind kind, int number, long counter) {
         out.putInt(Protocol.MAGIC).put((byte) version).put((byte) kind.code()).putShort((short) number);
         id.write(out);

@@ -7,7 +7,10 @@ import java.security.NoSuchAlgorithmException;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/** Computes HMAC-SHA256 tags with one key. Not thread-safe. Uses the JDK's implementation, because Bouncy Castle's is several times slower. */
+/**
+ * Computes HMAC-SHA256 tags with one key. Not thread-safe. Uses the JDK's implementation, because Bouncy Castle's is
+ * several times slower.
+ */
 final class Tagger {
     static final String ALGORITHM = "HmacSHA256";
 
@@ -51,7 +54,10 @@ final class Tagger {
         target.put(mac.doFinal());
     }
 
-    /** Returns true if the 32 bytes of {@code message} at {@code at} are the tag of the added bytes. Runs in constant time. */
+    /**
+     * Returns true if the 32 bytes of {@code message} at {@code at} are the tag of the added bytes. Runs in constant
+     * time.
+     */
     boolean matches(ByteBuffer message, int at) {
         byte[] claimed = new byte[Protocol.TAG_BYTES];
         message.duplicate().position(at).get(claimed);

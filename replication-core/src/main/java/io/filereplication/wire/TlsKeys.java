@@ -41,8 +41,8 @@ import org.bouncycastle.math.ec.FixedPointCombMultiplier;
 /**
  * Derives one P-256 key pair for TLS from each secret of a cluster.
  *
- * <p>All nodes derive the same pairs, so a peer that signs a handshake with one of them has proven that secret. The derivation is a format
- * that every later build must keep:
+ * <p>All nodes derive the same pairs, so a peer that signs a handshake with one of them has proven that secret. The
+ * derivation is a format that every later build must keep:
  *
  * <pre>
  * seed        = HKDF-SHA256(secret, no salt, info), 48 bytes
@@ -66,7 +66,9 @@ public final class TlsKeys {
 
     /** A key pair. The self-signed certificate only carries the public key, because TLS needs one. */
     public record Key(PrivateKey privateKey, X509Certificate certificate) {
-        /** Returns true if {@code other} has the public key of this pair. Its names, dates and signature do not matter. */
+        /**
+         * Returns true if {@code other} has the public key of this pair. Its names, dates and signature do not matter.
+         */
         public boolean matches(X509Certificate other) {
             return MessageDigest.isEqual(
                     certificate.getPublicKey().getEncoded(),
@@ -89,12 +91,18 @@ public final class TlsKeys {
         this.derived = derive(secrets.secrets(), clusterName);
     }
 
-    /** Returns true if the certificate claims to come from a secret. That proves nothing, and only serves error messages. */
+    /**
+     * Returns true if the certificate claims to come from a secret. That proves nothing, and only serves error
+     * messages.
+     */
     public static boolean isDerived(X509Certificate certificate) {
         return certificate.getSubjectX500Principal().equals(SUBJECT);
     }
 
-    /** The keys of the secrets that were read last, the primary first. Equal lists until the secrets change. Does no I/O. */
+    /**
+     * The keys of the secrets that were read last, the primary first. Equal lists until the secrets change. Does no
+     * I/O.
+     */
     public List<Key> current() {
         List<ClusterSecret> now = secrets.secrets();
         Derived known = derived;

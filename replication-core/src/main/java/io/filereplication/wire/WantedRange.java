@@ -13,8 +13,8 @@ import java.util.Objects;
  * @param sizeBytes size of the whole file
  * @param offset first byte, a multiple of the chunk size
  * @param length number of bytes; 0 only checks that the peer has the file
- * @param badCopy reports that the peer sent bytes of this content that did not match. The peer verifies its copy and sends
- *     nothing. Offset and length are 0.
+ * @param badCopy reports that the peer sent bytes of this content that did not match. The peer verifies its copy and
+ *     sends nothing. Offset and length are 0.
  */
 public record WantedRange(FilePath path, Sha256 sha256, long sizeBytes, long offset, long length, boolean badCopy)
         implements RequestedItem {

@@ -23,7 +23,10 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A writer of {@link LocalDisk} behaves the same although chunks are still on their way. Needs temporary files on ext4 or XFS. */
+/**
+ * A writer of {@link LocalDisk} behaves the same although chunks are still on their way. Needs temporary files on ext4
+ * or XFS.
+ */
 final class DirectAppendsTest {
     private static final int CHUNKS = 14;
     private static final byte[] CONTENT = bytes(CHUNKS * CHUNK_BYTES + 5, 1);

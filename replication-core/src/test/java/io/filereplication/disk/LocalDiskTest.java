@@ -120,7 +120,9 @@ final class LocalDiskTest extends DiskContract {
         }
     }
 
-    /** The store serves a file under the digest of its stamp, and a path gets its old inode back when a content returns. */
+    /**
+     * The store serves a file under the digest of its stamp, and a path gets its old inode back when a content returns.
+     */
     @Test
     void aReaderHasTheStampOfItsOwnBytesWhileTwoFilesTakeTurnsAtOneName() throws Exception {
         try (Disk disk = disk()) {

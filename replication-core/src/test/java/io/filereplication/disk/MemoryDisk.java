@@ -29,11 +29,11 @@ import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A strict {@link Disk} in memory. It separates durable bytes and names from those without an fsync, and can lose the latter in every way
- * that ext4, XFS and btrfs allow. It reports files that were left open.
+ * A strict {@link Disk} in memory. It separates durable bytes and names from those without an fsync, and can lose the
+ * latter in every way that ext4, XFS and btrfs allow. It reports files that were left open.
  *
- * <p>{@link #kill}, {@link #losePower} and {@link #powerLosses} return the disk that the next process finds. This disk is dead afterwards.
- * Thread-safe.
+ * <p>{@link #kill}, {@link #losePower} and {@link #powerLosses} return the disk that the next process finds. This disk
+ * is dead afterwards. Thread-safe.
  */
 public final class MemoryDisk implements Disk {
     /** Order in which a power loss undoes changes of names. */
@@ -340,7 +340,10 @@ public final class MemoryDisk implements Disk {
         return all;
     }
 
-    /** Returns the combinations of changes that can survive: the number of steps, or for each name the number of its changes. */
+    /**
+     * Returns the combinations of changes that can survive: the number of steps, or for each name the number of its
+     * changes.
+     */
     private synchronized List<List<Integer>> choices(Loss mode) {
         List<List<Integer>> all = new ArrayList<>();
         if (mode == Loss.IN_ORDER) {
@@ -480,8 +483,8 @@ public final class MemoryDisk implements Disk {
     }
 
     /**
-     * Simulates a file system that keeps each name as it was created, but ignores case when it looks one up. {@link #folding} misses that it
-     * also takes {@code ß} for {@code ss}.
+     * Simulates a file system that keeps each name as it was created, but ignores case when it looks one up.
+     * {@link #folding} misses that it also takes {@code ß} for {@code ss}.
      */
     public synchronized MemoryDisk ignoreCase() {
         folding = name -> name.toLowerCase(Locale.ROOT);
@@ -934,8 +937,8 @@ public final class MemoryDisk implements Disk {
     }
 
     /**
-     * Makes the names in this directory durable. A file that was renamed from here keeps its new name in any directory. Other changes can
-     * still be lost.
+     * Makes the names in this directory durable. A file that was renamed from here keeps its new name in any directory.
+     * Other changes can still be lost.
      */
     private void syncNames(String directory) {
         Map<String, Integer> last = new HashMap<>();

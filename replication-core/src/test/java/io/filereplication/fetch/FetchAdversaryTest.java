@@ -21,12 +21,15 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * An attacker changes the packets of a file with three chunks: acknowledgement with the first chunk, second chunk, third chunk, trailer. No
- * wrong byte is ever stored, and the next honest fetch succeeds.
+ * An attacker changes the packets of a file with three chunks: acknowledgement with the first chunk, second chunk,
+ * third chunk, trailer. No wrong byte is ever stored, and the next honest fetch succeeds.
  */
 @Tag("slow")
 class FetchAdversaryTest extends AttackFixture {
-    /** Checks that the fetch fails with {@code reason}. The attack is counted as {@code kind}, or not at all if {@code kind} is null. */
+    /**
+     * Checks that the fetch fails with {@code reason}. The attack is counted as {@code kind}, or not at all if
+     * {@code kind} is null.
+     */
     private void assertAttackFailsFetch(
             UnaryOperator<List<Sent>> attack, FetchException.Kind reason, int received, @Nullable ProofFailure kind)
             throws InterruptedException {
@@ -196,8 +199,8 @@ class FetchAdversaryTest extends AttackFixture {
     }
 
     /**
-     * Every flipped bit in the answer for a small file is noticed. The file is already complete when the trailer arrives, but a changed
-     * trailer is still counted.
+     * Every flipped bit in the answer for a small file is noticed. The file is already complete when the trailer
+     * arrives, but a changed trailer is still counted.
      */
     @Test
     void everyFlippedBitInTheResponseForASmallFileIsDetected() throws InterruptedException {

@@ -376,7 +376,10 @@ final class RoutesTest {
         return leg;
     }
 
-    /** Runs the next review, in which each probe is answered. The source sends {@code bytes} during each probe that has data. */
+    /**
+     * Runs the next review, in which each probe is answered. The source sends {@code bytes} during each probe that has
+     * data.
+     */
     private List<Probe> review(Leg leg, long bytes) {
         time.advance(Races.REVIEW_INTERVAL);
         List<Probe> probes = new ArrayList<>();

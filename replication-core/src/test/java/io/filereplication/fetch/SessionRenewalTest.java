@@ -34,7 +34,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** When a client renews or ends its session. An attacker who suppresses answers to hellos does not stop a node that has a session. */
+/**
+ * When a client renews or ends its session. An attacker who suppresses answers to hellos does not stop a node that has
+ * a session.
+ */
 class SessionRenewalTest extends FetchFixture {
     private static final Duration A_LONG_TIME = Duration.ofMinutes(5);
     private static final Duration SESSION_AGE = FetchConfig.defaults().sessionAge();
@@ -249,7 +252,9 @@ class SessionRenewalTest extends FetchFixture {
         assertThat(peer.reverified).containsExactly(entry);
     }
 
-    /** If hellos get no answer either, the session may still be valid. The client uses it again when the peer answers. */
+    /**
+     * If hellos get no answer either, the session may still be valid. The client uses it again when the peer answers.
+     */
     @Test
     void aSessionIsKeptIfBothRequestsAndHandshakesTimeOut() throws InterruptedException {
         delayResponses(packet -> true);

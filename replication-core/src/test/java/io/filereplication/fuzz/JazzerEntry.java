@@ -1,8 +1,8 @@
 package io.filereplication.fuzz;
 
 /**
- * Entry point for Jazzer, which finds the method by its name. The Maven profile {@code fuzz} runs it. {@code -Dfuzz.target} names the
- * target.
+ * Entry point for Jazzer, which finds the method by its name. The Maven profile {@code fuzz} runs it.
+ * {@code -Dfuzz.target} names the target.
  */
 public final class JazzerEntry {
     private static final FuzzTarget TARGET = target();

@@ -19,8 +19,9 @@ import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A network in memory without threads. A request is served while it is sent. Its packets are then read with the same pauses between them.
- * Hooks can change, drop, repeat or delay packets. The network counts packets and answers that are not closed.
+ * A network in memory without threads. A request is served while it is sent. Its packets are then read with the same
+ * pauses between them. Hooks can change, drop, repeat or delay packets. The network counts packets and answers that are
+ * not closed.
  */
 public final class MemoryTransport implements PeerTransport {
     private final ManualScheduler scheduler;

@@ -27,8 +27,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
- * A reader sums rows between any two switches and must find each row exactly once. Meanwhile compactions overlap, paths are rewritten,
- * bytes are lost, the node restarts, and its filter excludes paths.
+ * A reader sums rows between any two switches and must find each row exactly once. Meanwhile compactions overlap, paths
+ * are rewritten, bytes are lost, the node restarts, and its filter excludes paths.
  */
 class PendingChangesTest {
     private static final int HISTORIES = Integer.getInteger("changes.histories", 5_000);
@@ -506,7 +506,9 @@ class PendingChangesTest {
             }
         }
 
-        /** Checks that each change is visible as a whole or not at all, and that no path returns to an older version. */
+        /**
+         * Checks that each change is visible as a whole or not at all, and that no path returns to an older version.
+         */
         void checkAtomicity() {
             Map<FilePath, Integer> next = new LinkedHashMap<>();
             for (State change : log) {

@@ -68,8 +68,8 @@ public final class PullProbe {
     }
 
     /**
-     * Returns the small or large file that waits longest for a worker while no worker pulls a file of this kind. Returns null if there is
-     * no such file or if pulls are paused.
+     * Returns the small or large file that waits longest for a worker while no worker pulls a file of this kind.
+     * Returns null if there is no such file or if pulls are paused.
      */
     public @Nullable FileVersion neglected(boolean small) {
         List<Pull> ofKind = all().stream()

@@ -20,9 +20,9 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Enumerates all races of two events with a pull of the same path. Events can occur at each call of the store, at each fetch and at each
- * change of names on the disk. Readers must see only registered contents, in the order of registration. At the end, the disk must match the
- * manifest.
+ * Enumerates all races of two events with a pull of the same path. Events can occur at each call of the store, at each
+ * fetch and at each change of names on the disk. Readers must see only registered contents, in the order of
+ * registration. At the end, the disk must match the manifest.
  */
 @Tag("slow")
 class PullRaceEnumerationTest {

@@ -235,7 +235,10 @@ class PullerLossTest {
         assertThat(node.fetcher.asked).isEmpty();
     }
 
-    /** The file is registered again while the removal changes names on the disk. The kept copy is published without a fetch. */
+    /**
+     * The file is registered again while the removal changes names on the disk. The kept copy is published without a
+     * fetch.
+     */
     @Test
     void aFileThatIsRegisteredAgainDuringItsRemovalIsPublishedWithoutAFetch() {
         FileEntry old = node.manifest.register(PATH, OLD, A);
@@ -380,8 +383,9 @@ class PullerLossTest {
     }
 
     /**
-     * Replay announces an old delete before the newer registration. Until the writer session is open, the puller removes no file
-     * and drops no bytes. The bytes can belong to a put of the last process whose registration is not applied yet.
+     * Replay announces an old delete before the newer registration. Until the writer session is open, the puller
+     * removes no file and drops no bytes. The bytes can belong to a put of the last process whose registration is not
+     * applied yet.
      */
     @Test
     void nothingIsRemovedBeforeTheWriterSessionIsOpen() {
@@ -405,7 +409,9 @@ class PullerLossTest {
         assertThat(node.puller.problem()).isEmpty();
     }
 
-    /** The manifest still has an older version, which a peer could send. A verification must not replace the newer file. */
+    /**
+     * The manifest still has an older version, which a peer could send. A verification must not replace the newer file.
+     */
     @Test
     void aStaleManifestDoesNotReplaceANewerFile() {
         FileEntry newer = FakeManifest.entry(PATH, NEW, A, new Lsn(5, 0));
@@ -495,8 +501,8 @@ class PullerLossTest {
     }
 
     /**
-     * The new log uses the version of an old file for another content. Another old file has a version beyond the end of the new
-     * log. Both files are replaced and kept.
+     * The new log uses the version of an old file for another content. Another old file has a version beyond the end of
+     * the new log. Both files are replaced and kept.
      */
     @Test
     void filesRegisteredInARecreatedLogReplaceLocalFilesAndMoveThemToTheTrash() {
@@ -643,7 +649,10 @@ class PullerLossTest {
         assertThat(node.puller.fullyCaughtUp()).isTrue();
     }
 
-    /** No member has the file, and an operator puts it again. The log has nothing new, so the put itself tells the puller. */
+    /**
+     * No member has the file, and an operator puts it again. The log has nothing new, so the put itself tells the
+     * puller.
+     */
     @Test
     void anUnavailableFileThatIsPutAgainIsPublishedAtOnce() {
         FileEntry entry = node.manifest.register(PATH, NEW, A);

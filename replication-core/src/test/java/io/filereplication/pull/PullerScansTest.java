@@ -14,7 +14,10 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** When the puller starts a scan for entries that did not fit into its queues. The clock stands still unless a test advances it. */
+/**
+ * When the puller starts a scan for entries that did not fit into its queues. The clock stands still unless a test
+ * advances it.
+ */
 class PullerScansTest {
     private static final byte[] CONTENT = content("some content");
     /** The longest time between an overflow of the queue and the next scan. */
@@ -182,7 +185,8 @@ class PullerScansTest {
     }
 
     /**
-     * The scan after an installed snapshot starts as soon as the manifest is ready. Long pauses of failed files do not delay this scan.
+     * The scan after an installed snapshot starts as soon as the manifest is ready. Long pauses of failed files do not
+     * delay this scan.
      */
     @Test
     void theScanAfterASnapshotStartsAsSoonAsTheManifestIsLoaded() {

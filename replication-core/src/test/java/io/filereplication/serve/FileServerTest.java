@@ -430,7 +430,9 @@ class FileServerTest {
         void run() throws IOException, WireException;
     }
 
-    /** Each session sends requests until it gets no answer, while all earlier answers are stuck. Then runs {@code step}. */
+    /**
+     * Each session sends requests until it gets no answer, while all earlier answers are stuck. Then runs {@code step}.
+     */
     private void jam(List<ClientSession> askers, int first, List<String> written, Step step)
             throws IOException, WireException {
         if (first == askers.size()) {

@@ -32,8 +32,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
- * The process is killed, or the power fails, at each step: while snapshots are added, received and deleted. After each crash, every offered
- * snapshot is whole, nothing durable is lost, and what is left over is deleted.
+ * The process is killed, or the power fails, at each step: while snapshots are added, received and deleted. After each
+ * crash, every offered snapshot is whole, nothing durable is lost, and what is left over is deleted.
  */
 final class SnapshotCrashTest {
     private static final Path ROOT = Path.of("/group");

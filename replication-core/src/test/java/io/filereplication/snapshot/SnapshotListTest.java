@@ -19,7 +19,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** The list of a snapshot's files: its bytes never change, and nothing in a received list leads out of the snapshot's directory. */
+/**
+ * The list of a snapshot's files: its bytes never change, and nothing in a received list leads out of the snapshot's
+ * directory.
+ */
 final class SnapshotListTest {
     private static final SnapshotId ID = new SnapshotId(3, 120);
     private static final SnapshotFile A = file("a/b");

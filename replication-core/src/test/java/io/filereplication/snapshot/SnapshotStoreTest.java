@@ -518,7 +518,10 @@ final class SnapshotStoreTest {
         assertThat(store.has(entry)).isTrue();
     }
 
-    /** An fsync failed, and the process ended before anybody heard of that. The bytes can be read, but the disk lacks them. */
+    /**
+     * An fsync failed, and the process ended before anybody heard of that. The bytes can be read, but the disk lacks
+     * them.
+     */
     @Test
     void theBytesOfAnEarlierProcessAreWrittenAgain() throws Exception {
         byte[] content = bytes(2 * MIB, 1);

@@ -164,7 +164,10 @@ final class SnapshotTransferTest {
                 NodeLog.of(node, ServingNode.GROUP, scheduler));
     }
 
-    /** Downloads the snapshot in less time than the pause before a second attempt. Returns the findings about the members. */
+    /**
+     * Downloads the snapshot in less time than the pause before a second attempt. Returns the findings about the
+     * members.
+     */
     private PeerHealth assertDownloads(byte[]... contents) throws Exception {
         Path target = directory.resolve(ME.value()).resolve("downloaded");
         PeerHealth health = new PeerHealth(scheduler);

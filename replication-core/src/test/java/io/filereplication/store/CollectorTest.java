@@ -97,7 +97,9 @@ final class CollectorTest {
         assertIsKeptUntilRound(3);
     }
 
-    /** A member has received a file for a put that is not registered yet. The promise outlives the process that made it. */
+    /**
+     * A member has received a file for a put that is not registered yet. The promise outlives the process that made it.
+     */
     @Test
     void keepsAPromisedFileAcrossAPowerLossUntilItsRoundEnds() throws Exception {
         FileEntry file = entry("a", CONTENT, 1);

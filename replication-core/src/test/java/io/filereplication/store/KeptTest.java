@@ -21,7 +21,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** The transitions of a kept file. In the first two tables, each column is a state before the event, and a dot means that the state stays. */
+/**
+ * The transitions of a kept file. In the first two tables, each column is a state before the event, and a dot means
+ * that the state stays.
+ */
 final class KeptTest {
     private static final FilePath PATH = FilePath.of("a");
     private static final Sha256 CONTENT = StoreFixture.digests(new byte[1]).whole();

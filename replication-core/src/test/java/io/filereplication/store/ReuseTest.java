@@ -283,7 +283,10 @@ final class ReuseTest {
         assertSeparateAndIntact("a", "b", "c");
     }
 
-    /** A power loss has undone the switch of a move. The new journal knows that {@code a} was deleted, but not that it still has its file. */
+    /**
+     * A power loss has undone the switch of a move. The new journal knows that {@code a} was deleted, but not that it
+     * still has its file.
+     */
     @Test
     void aHardLinkIsCopiedIfItsSourceIsJournaledAsDeletedButStillOnDisk() throws Exception {
         assertThat(hold(B)).isTrue();

@@ -37,7 +37,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** The disk fails at each step in turn and works again afterwards. The store must recover, and durable files must stay durable. */
+/**
+ * The disk fails at each step in turn and works again afterwards. The store must recover, and durable files must stay
+ * durable.
+ */
 final class StoreFaultTest {
     private static final FilePath A = FilePath.of("d/a");
     private static final byte[] ONE = bytes(1_000, 1);

@@ -52,8 +52,8 @@ public final class StoreFuzz {
     }
 
     /**
-     * Reads the input as the stored prefix digests of a file, with and without a valid checksum. The store ignores the input, or returns
-     * the digests of the requested file.
+     * Reads the input as the stored prefix digests of a file, with and without a valid checksum. The store ignores the
+     * input, or returns the digests of the requested file.
      */
     public static void digests(byte[] input) throws StorageException {
         int chunks = Math.max(2, (input.length - DIGESTS_OFFSET + Sha256.BYTES - 1) / Sha256.BYTES);

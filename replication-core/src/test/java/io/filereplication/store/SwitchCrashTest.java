@@ -219,8 +219,8 @@ final class SwitchCrashTest {
         }
 
         /**
-         * Simulates one process, which opens the store and runs the remaining switches. If {@code compactsJournal} is true, it
-         * compacts the journal after the first of them.
+         * Simulates one process, which opens the store and runs the remaining switches. If {@code compactsJournal} is
+         * true, it compacts the journal after the first of them.
          */
         private void runProcess(MemoryDisk disk, boolean compactsJournal) throws StorageException {
             boolean crashesAgain = depth < CRASHES;

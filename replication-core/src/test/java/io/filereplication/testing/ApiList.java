@@ -13,7 +13,10 @@ public final class ApiList {
 
     private ApiList() {}
 
-    /** Binary names, such as {@code io.filereplication.status.RaftHealth$Problem}. Tests run in the directory of their module. */
+    /**
+     * Binary names, such as {@code io.filereplication.status.RaftHealth$Problem}. Tests run in the directory of their
+     * module.
+     */
     public static List<String> names() throws IOException {
         return PACKAGE.matcher(Files.readString(Path.of("..", ".mvn", "api.txt")))
                 .results()

@@ -10,8 +10,9 @@ import java.util.concurrent.ThreadLocalRandom;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Free loopback ports for tests and benchmarks. They are below the range for outgoing connections, so that no client socket takes
- * a port before the server listens. Each process owns blocks of ports, so tests can run in several processes.
+ * Free loopback ports for tests and benchmarks. They are below the range for outgoing connections, so that no client
+ * socket takes a port before the server listens. Each process owns blocks of ports, so tests can run in several
+ * processes.
  */
 public final class FreePorts {
     /**
@@ -31,7 +32,10 @@ public final class FreePorts {
 
     private FreePorts() {}
 
-    /** Returns a free port, never the same one twice in a process, and never one of another process that uses this class. */
+    /**
+     * Returns a free port, never the same one twice in a process, and never one of another process that uses this
+     * class.
+     */
     public static synchronized int next() {
         while (true) {
             if (next == end) {

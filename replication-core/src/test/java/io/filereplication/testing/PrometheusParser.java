@@ -10,8 +10,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Parses Prometheus's text format 0.0.4 strictly. Errors are: stray lines, samples outside their family, duplicate series, counters without
- * {@code _total}, and inconsistent histograms.
+ * Parses Prometheus's text format 0.0.4 strictly. Errors are: stray lines, samples outside their family, duplicate
+ * series, counters without {@code _total}, and inconsistent histograms.
  */
 public final class PrometheusParser {
     private static final String NAME = "[a-zA-Z_:][a-zA-Z0-9_:]*";

@@ -32,8 +32,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The real store on a disk in memory. A test can observe each call that does I/O, make the call fail, and change files without the store.
- * Only {@link #files()} is thread-safe.
+ * The real store on a disk in memory. A test can observe each call that does I/O, make the call fail, and change files
+ * without the store. Only {@link #files()} is thread-safe.
  */
 public final class WatchedStore implements AutoCloseable {
     private static final GroupId GROUP = GroupId.of("00000000-0000-0000-0000-00000000a1b2");

@@ -16,8 +16,8 @@ import java.util.function.IntUnaryOperator;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The {@link Scheduler} of unit tests: a simulated clock, and tasks that run one at a time on the thread that advances the clock.
- * {@link #sleep} runs the tasks that become due meanwhile, nested on the same stack.
+ * The {@link Scheduler} of unit tests: a simulated clock, and tasks that run one at a time on the thread that advances
+ * the clock. {@link #sleep} runs the tasks that become due meanwhile, nested on the same stack.
  *
  * <p>Other threads may submit tasks and read the clock.
  */
@@ -219,7 +219,9 @@ public class ManualScheduler implements Scheduler {
         }
     }
 
-    /** Advances the clock to the first timer and removes it. If there is none up to {@code target}, advances to there. */
+    /**
+     * Advances the clock to the first timer and removes it. If there is none up to {@code target}, advances to there.
+     */
     private synchronized @Nullable Timer takeDue(long target) {
         Timer due = timers.isEmpty() || timers.first().at > target ? null : timers.pollFirst();
         now = Math.max(now, due == null ? target : due.at);

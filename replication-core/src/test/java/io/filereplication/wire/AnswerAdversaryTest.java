@@ -17,8 +17,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * An attacker between the nodes changes one of the six messages in an answer: acknowledgement, frame, wait, acknowledgement, frame,
- * trailer. The client accepts the messages before the attack and refuses the changed one.
+ * An attacker between the nodes changes one of the six messages in an answer: acknowledgement, frame, wait,
+ * acknowledgement, frame, trailer. The client accepts the messages before the attack and refuses the changed one.
  */
 class AnswerAdversaryTest {
     private static final long COUNTER = 3;
@@ -85,7 +85,10 @@ class AnswerAdversaryTest {
         }
     }
 
-    /** The tag of a frame does not cover its data. The digest in the frame does, and {@code FetchAdversaryTest} flips its bits. */
+    /**
+     * The tag of a frame does not cover its data. The digest in the frame does, and {@code FetchAdversaryTest} flips
+     * its bits.
+     */
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4, 5})
     void everyFlippedBitIsRefusedAtItsMessage(int index) throws WireException {

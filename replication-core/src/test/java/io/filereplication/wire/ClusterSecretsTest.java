@@ -249,7 +249,10 @@ class ClusterSecretsTest {
                                 .contains(" - n2: cannot read the changed secrets, so the old secrets stay in use: "));
     }
 
-    /** The new node must not get the old secrets together with the new state of the file, or the node would never notice the change. */
+    /**
+     * The new node must not get the old secrets together with the new state of the file, or the node would never notice
+     * the change.
+     */
     @Test
     void aNodeThatIsGivenTheSecretsWhileTheyAreReadAgainHasTheNewOnes() throws IOException {
         AtomicLong now = new AtomicLong();

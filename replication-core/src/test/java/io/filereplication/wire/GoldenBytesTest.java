@@ -20,7 +20,10 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
-/** The bytes of protocol version 1, and the one field that version 2 adds. If this test fails, the protocol has changed, and other builds refuse the messages. */
+/**
+ * The bytes of protocol version 1, and the one field that version 2 adds. If this test fails, the protocol has changed,
+ * and other builds refuse the messages.
+ */
 class GoldenBytesTest {
     private static final KeySchedule SCHEDULE = new KeySchedule(
             new ClusterSecret("k1", Wired.SECRET), new Ends(Wired.CLUSTER, Wired.GROUP, Wired.CLIENT, Wired.SERVER));

@@ -177,7 +177,10 @@ class HandshakeTest {
         assertThat(connectTo(2, 2)).isNotNull();
     }
 
-    /** Connects a client with versions 2 to 3 to a server with versions 1 to {@code highest}, which chooses {@code chosen}. */
+    /**
+     * Connects a client with versions 2 to 3 to a server with versions 1 to {@code highest}, which chooses
+     * {@code chosen}.
+     */
     private ClientSession connectTo(int chosen, int highest) throws WireException {
         return connectTo(chosen, highest, new SessionId(1, 2));
     }

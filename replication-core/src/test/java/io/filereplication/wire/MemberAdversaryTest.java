@@ -20,9 +20,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Attacks on a complete server node by somebody who knows the secret. Each attack is refused inside its session for the expected reason,
- * and counted. Honest requests succeed before and after the attack, in the old session and in a new one. Afterwards no session, permit,
- * buffer, thread, open file or task is left.
+ * Attacks on a complete server node by somebody who knows the secret. Each attack is refused inside its session for the
+ * expected reason, and counted. Honest requests succeed before and after the attack, in the old session and in a new
+ * one. Afterwards no session, permit, buffer, thread, open file or task is left.
  */
 class MemberAdversaryTest extends ServerAdversaryFixture {
     private static final NodeId STRANGER = NodeId.of("n9");

@@ -9,8 +9,8 @@ public final class OverheardKeys {
     private OverheardKeys() {}
 
     /**
-     * Returns all keys of the sessions that were opened by a hello in {@code fromClient} and an answer in {@code fromServer}. Both can
-     * contain other bytes.
+     * Returns all keys of the sessions that were opened by a hello in {@code fromClient} and an answer in
+     * {@code fromServer}. Both can contain other bytes.
      */
     public static List<byte[]> of(ClusterSecrets secrets, Credentials server, byte[] fromClient, byte[] fromServer)
             throws WireException {

@@ -20,8 +20,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Attacks by somebody between the nodes, and by a node that knows the secret and lies. The server accepts honest messages before and after
- * each attack, and its sessions stay the same.
+ * Attacks by somebody between the nodes, and by a node that knows the secret and lies. The server accepts honest
+ * messages before and after each attack, and its sessions stay the same.
  */
 class RequestAdversaryTest {
     private static final int HEADER = 32;

@@ -19,9 +19,9 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Attacks on a complete server node by somebody who has not proven the secret. Each attack is refused for the expected reason, counted
- * once, and gets the same answer. Honest requests succeed before and after the attack, in the old session and in a new one. Afterwards no
- * session, permit, buffer, thread, open file or task is left.
+ * Attacks on a complete server node by somebody who has not proven the secret. Each attack is refused for the expected
+ * reason, counted once, and gets the same answer. Honest requests succeed before and after the attack, in the old
+ * session and in a new one. Afterwards no session, permit, buffer, thread, open file or task is left.
  */
 class ServerAdversaryTest extends ServerAdversaryFixture {
     /** Makes the attacker's message. The node has a proven session. */

@@ -133,7 +133,10 @@ class ServerSessionsTest {
         wired.server.open(Wired.request(sessions.get(0)));
     }
 
-    /** A stranger who knows the secret can claim any name. Its sessions are few, expire soon, and take no place of a member's session. */
+    /**
+     * A stranger who knows the secret can claim any name. Its sessions are few, expire soon, and take no place of a
+     * member's session.
+     */
     @Test
     void aSessionOfWhoIsNoMemberIsNotKept() throws WireException {
         ClientSession members = wired.connect();
@@ -167,7 +170,10 @@ class ServerSessionsTest {
         wired.server.open(Wired.request(session));
     }
 
-    /** The session of a removed member becomes a short one. While the list of members is empty, sessions stay as they are. */
+    /**
+     * The session of a removed member becomes a short one. While the list of members is empty, sessions stay as they
+     * are.
+     */
     @Test
     void aProvenSessionOfARemovedMemberIsNotKept() throws WireException {
         ClientSession session = wired.connect();

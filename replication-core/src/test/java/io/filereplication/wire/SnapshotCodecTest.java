@@ -16,7 +16,9 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** A question for snapshots and its answer have exactly one valid encoding. Others are refused, even with a valid tag. */
+/**
+ * A question for snapshots and its answer have exactly one valid encoding. Others are refused, even with a valid tag.
+ */
 class SnapshotCodecTest {
     private static final SessionId ID = new SessionId(5, 6);
     private static final List<SnapshotOffer> MAX_OFFERS =

@@ -19,8 +19,8 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
- * Attacks on a complete server node by an outsider who does not know the secret, repeats recorded messages, and never reads answers. Honest
- * requests succeed before and after each attack, and nothing is left.
+ * Attacks on a complete server node by an outsider who does not know the secret, repeats recorded messages, and never
+ * reads answers. Honest requests succeed before and after each attack, and nothing is left.
  */
 class UnreadAnswersTest extends ServerAdversaryFixture {
     private static final byte[] NOISE = {1, 2, 3};

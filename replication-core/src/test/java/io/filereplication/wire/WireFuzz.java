@@ -84,7 +84,9 @@ public final class WireFuzz {
         wired.server.open(ByteBuffer.wrap(genuine));
     }
 
-    /** Reads the input as the body of an authentic request. A valid body has exactly one encoding and keeps all limits. */
+    /**
+     * Reads the input as the body of an authentic request. A valid body has exactly one encoding and keeps all limits.
+     */
     public static void requestItems(byte[] input) {
         int count = input.length == 0 ? 0 : input[0] & 0xff;
         ByteBuffer body = input.length == 0
@@ -112,7 +114,10 @@ public final class WireFuzz {
         }
     }
 
-    /** Reads the input as the body of an authentic question for snapshots, and of its answer. A valid body has exactly one encoding. */
+    /**
+     * Reads the input as the body of an authentic question for snapshots, and of its answer. A valid body has exactly
+     * one encoding.
+     */
     public static void snapshots(byte[] input) throws WireException {
         ByteBuffer body = ByteBuffer.wrap(input);
         try {
@@ -160,8 +165,8 @@ public final class WireFuzz {
     }
 
     /**
-     * A peer that has the keys sends arbitrary messages, each chosen by eight bytes of the input. The reader accepts only a valid sequence,
-     * and reports only complete answers as complete.
+     * A peer that has the keys sends arbitrary messages, each chosen by eight bytes of the input. The reader accepts
+     * only a valid sequence, and reports only complete answers as complete.
      */
     public static void authenticAnswer(byte[] input) {
         ResponseSealer sealer = Wired.sealer(3);
@@ -216,7 +221,10 @@ public final class WireFuzz {
         return codes.get((choice & 0xff) % codes.size());
     }
 
-    /** Sends the input to a complete server node, as a message and as an item in an open session. Nothing is left on the node. */
+    /**
+     * Sends the input to a complete server node, as a message and as an item in an open session. Nothing is left on the
+     * node.
+     */
     public static void server(byte[] input) throws IOException, WireException {
         ManualScheduler scheduler = new ManualScheduler();
         ServingNode node = new ServingNode(SERVER, Set.of(CLIENT, SERVER), ServeConfig.defaults(), scheduler);
@@ -233,8 +241,8 @@ public final class WireFuzz {
     }
 
     /**
-     * A server answers a fetch with the input, with or without a genuine acknowledgement. The client stores nothing and leaves nothing
-     * open.
+     * A server answers a fetch with the input, with or without a genuine acknowledgement. The client stores nothing and
+     * leaves nothing open.
      */
     public static void client(byte[] input) throws InterruptedException {
         ManualScheduler scheduler = new ManualScheduler();

@@ -22,7 +22,9 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
-/** Runs three servers as processes, kills the writer, and fails unless each member finds every acknowledged document. */
+/**
+ * Runs three servers as processes, kills the writer, and fails unless each member finds every acknowledged document.
+ */
 public final class Demo {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
 

@@ -79,7 +79,9 @@ final class Database {
             execute(files.isEmpty() ? CREATE_TABLE : "CREATE TEMP VIEW points AS FROM read_parquet([" + paths + "])");
         }
 
-        /** Returns tab-separated rows. DuckDB's query() rejects statements such as COPY, which could write to a view. */
+        /**
+         * Returns tab-separated rows. DuckDB's query() rejects statements such as COPY, which could write to a view.
+         */
         List<String> select(String sql) throws SQLException {
             try (Statement statement = connection.createStatement();
                     ResultSet result = statement.executeQuery("FROM query(" + quote(sql) + ")")) {

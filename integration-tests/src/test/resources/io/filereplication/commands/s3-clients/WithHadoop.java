@@ -24,14 +24,17 @@ class WithHadoop {
 
             // The commit of a job: files below directory markers are renamed.
             java.nio.file.Path tree = java.nio.file.Path.of("tree");
-            for (java.nio.file.Path file : Files.walk(tree).filter(Files::isRegularFile).toList()) {
+            for (java.nio.file.Path file :
+                    Files.walk(tree).filter(Files::isRegularFile).toList()) {
                 try (FSDataOutputStream out = n1.create(new Path("/job/_temporary/0/" + file), false)) {
                     Files.copy(file, out);
                 }
             }
-            assertThat(n2.rename(new Path("/job/_temporary/0/tree"), new Path("/tree"))).isTrue();
+            assertThat(n2.rename(new Path("/job/_temporary/0/tree"), new Path("/tree")))
+                    .isTrue();
             assertThat(names(n3, "/job/_temporary/0")).isEmpty();
-            assertThat(names(n3, "/tree")).containsExactlyInAnyOrder(tree.toFile().list());
+            assertThat(names(n3, "/tree"))
+                    .containsExactlyInAnyOrder(tree.toFile().list());
             assertThat(n3.delete(new Path("/job/_temporary"), true)).isTrue();
             assertThat(n1.rename(new Path("/job"), new Path("/done"))).isTrue();
             assertThat(n2.exists(new Path("/job"))).isFalse();

@@ -15,8 +15,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The backup that {@code restore --from} takes: the named one, or the newest one in the named directory that covers the paths. If the
- * newest one is doubtful and there is another, the user must choose.
+ * The backup that {@code restore --from} takes: the named one, or the newest one in the named directory that covers the
+ * paths. If the newest one is doubtful and there is another, the user must choose.
  *
  * @param ofOtherCluster the newest backup of another cluster that the directory also has, or null
  */

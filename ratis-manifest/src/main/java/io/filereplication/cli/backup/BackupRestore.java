@@ -34,8 +34,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Executes {@code restore --from}. First compares the {@link BackupSource} with the registered files, and collects the operations.
- * Nothing is changed before the whole list has proven intact, and each operation expects the entry that was read. Used once.
+ * Executes {@code restore --from}. First compares the {@link BackupSource} with the registered files, and collects the
+ * operations. Nothing is changed before the whole list has proven intact, and each operation expects the entry that was
+ * read. Used once.
  */
 final class BackupRestore {
     private static final int PAGE = 1_000;
@@ -59,7 +60,10 @@ final class BackupRestore {
     private long differing;
     private long lost;
     private long others;
-    /** Deleted files that only the wider meaning of the backup's prefix includes, as {@code shop-archive/a} for {@code shop}. */
+    /**
+     * Deleted files that only the wider meaning of the backup's prefix includes, as {@code shop-archive/a} for
+     * {@code shop}.
+     */
     private long beside;
 
     private @Nullable FilePath firstBeside;

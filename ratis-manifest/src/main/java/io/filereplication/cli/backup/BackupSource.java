@@ -22,7 +22,9 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import org.jspecify.annotations.Nullable;
 
-/** The chosen files of a backup as the source of a {@link Comparison}, each with the path that it gets. Not thread-safe. */
+/**
+ * The chosen files of a backup as the source of a {@link Comparison}, each with the path that it gets. Not thread-safe.
+ */
 final class BackupSource implements Comparison.Source<FileEntry> {
     private static final int PAGE = 1_000;
 
@@ -125,7 +127,10 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         return new Step<>(action, position, wanted.path(), wanted, present, wanted.sha256());
     }
 
-    /** Without {@code --delete}, the restore only names these files, and the node rejects a file that they are in the way of. */
+    /**
+     * Without {@code --delete}, the restore only names these files, and the node rejects a file that they are in the
+     * way of.
+     */
     @Override
     public @Nullable Action absent(FilePath path) {
         return inBackup(path).startsWith(backup.prefix()) ? Action.DELETED : null;
@@ -136,7 +141,10 @@ final class BackupSource implements Comparison.Source<FileEntry> {
         return oldStart + path.value().substring(newStart.length());
     }
 
-    /** The registered files at the restored paths, in path order. Each page has its own connection, because the node ends an idle one. */
+    /**
+     * The registered files at the restored paths, in path order. Each page has its own connection, because the node
+     * ends an idle one.
+     */
     private final class Pages implements Comparison.Listing<Registered> {
         /** A path of one file, or the beginning of several. */
         private record Range(String start, boolean isFile) {}

@@ -31,7 +31,10 @@ import java.util.Set;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** Executes {@code restore PATH}: chooses among the deleted and replaced versions that the node keeps, and registers them again. Used once. */
+/**
+ * Executes {@code restore PATH}: chooses among the deleted and replaced versions that the node keeps, and registers
+ * them again. Used once.
+ */
 final class KeptRestore {
     /** Removals that are further apart are undone together only if the user says how far to go back. */
     private static final Duration MAX_UNBOUNDED_SPAN = Duration.ofMinutes(10);

@@ -13,7 +13,9 @@ import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
-/** Receives the deleted and replaced versions that a node keeps, and passes them on one path at a time. Not thread-safe. */
+/**
+ * Receives the deleted and replaced versions that a node keeps, and passes them on one path at a time. Not thread-safe.
+ */
 final class KeptVersions implements ControlClient.Replies<IOException> {
     /**
      * An earlier version of a path.

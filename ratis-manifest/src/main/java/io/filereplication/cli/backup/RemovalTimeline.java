@@ -15,11 +15,14 @@ import org.apache.ratis.thirdparty.com.google.protobuf.util.Values;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Groups kept versions into removals. A removal consists of the files that lost their paths together on one node, such as the inputs of
- * a compaction. The trash does not record the change that removed a file, so the time identifies the removal. Not thread-safe.
+ * Groups kept versions into removals. A removal consists of the files that lost their paths together on one node, such
+ * as the inputs of a compaction. The trash does not record the change that removed a file, so the time identifies the
+ * removal. Not thread-safe.
  */
 final class RemovalTimeline implements AutoCloseable {
-    /** Nodes of 0.5.0 and older read the clock for each file, so that times which are this close count as one removal. */
+    /**
+     * Nodes of 0.5.0 and older read the clock for each file, so that times which are this close count as one removal.
+     */
     private static final long OLDER_NODE_GAP_MILLIS = 20;
 
     /**

@@ -11,7 +11,10 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 
-/** The arguments of {@code restore}: paths of files, and of directories, which end with '/'. No argument chooses everything. Not thread-safe. */
+/**
+ * The arguments of {@code restore}: paths of files, and of directories, which end with '/'. No argument chooses
+ * everything. Not thread-safe.
+ */
 final class RestoredPaths {
     private final Set<String> named;
     private final Set<String> unmatched;

@@ -25,7 +25,10 @@ import java.util.Objects;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Lists, checks and prunes the backups in a directory, without a node. Only pruning writes there. Each method returns the exit code. */
+/**
+ * Lists, checks and prunes the backups in a directory, without a node. Only pruning writes there. Each method returns
+ * the exit code.
+ */
 final class StoredBackups {
     private static final int MIN_AGE_IN_DAYS = 2;
     private static final int CLUSTER_CHARS = 8;

@@ -17,10 +17,11 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Divides any number of operations into changes: one if they fit into a log entry, or else several smaller ones. Not thread-safe.
+ * Divides any number of operations into changes: one if they fit into a log entry, or else several smaller ones. Not
+ * thread-safe.
  *
- * <p>One change is preferred, because readers of a small tree should never see a part of it. A large tree is not rejected, because people
- * expect it to be copied as by {@code cp -r}.
+ * <p>One change is preferred, because readers of a small tree should never see a part of it. A large tree is not
+ * rejected, because people expect it to be copied as by {@code cp -r}.
  */
 public final class ChangeSplitter implements AutoCloseable {
     /** Limits of each part if one change is not enough. Small parts lose less work when the command is interrupted. */

@@ -82,14 +82,19 @@ public record ChangeStep(Kind kind, FilePath path, ChangeProto request, String s
         return new ChangeStep(kind, path, ChangeProto.newBuilder().addPuts(put).build(), source, sizeBytes);
     }
 
-    /** Lets the node take the bytes of this put from the file at {@code registered}, if that file still has this digest. */
+    /**
+     * Lets the node take the bytes of this put from the file at {@code registered}, if that file still has this digest.
+     */
     public ChangeStep withContentOf(FilePath registered, Sha256 sha256) {
         ChangeProto.Builder changed = request.toBuilder();
         changed.getPutsBuilder(0).setSamePath(bytes(registered)).setSameSha256(ByteString.copyFrom(sha256.toBytes()));
         return new ChangeStep(kind, path, changed.build(), source, 0);
     }
 
-    /** Checks a source before anything is copied. Does not open it, because a change may have more sources than a process may open. */
+    /**
+     * Checks a source before anything is copied. Does not open it, because a change may have more sources than a
+     * process may open.
+     */
     static void requireFile(Path source) throws CommandFailure {
         if (!Files.exists(source)) {
             throw ExitCode.USAGE.because("There is no file " + source + ": name another");
@@ -136,7 +141,10 @@ public record ChangeStep(Kind kind, FilePath path, ChangeProto request, String s
         return of(Kind.DELETE, path, ChangeProto.newBuilder().addDeletes(bytes(path)));
     }
 
-    /** Registers the content of {@code from} under another path, too. The change is rejected if {@code from} has changed. */
+    /**
+     * Registers the content of {@code from} under another path, too. The change is rejected if {@code from} has
+     * changed.
+     */
     static ChangeStep copy(FileEntry from, FilePath to, Map<String, String> attributes) {
         return of(
                 Kind.PUT,
@@ -179,7 +187,10 @@ public record ChangeStep(Kind kind, FilePath path, ChangeProto request, String s
                 kind, path, request.toBuilder().addExpected(condition).build(), source, sizeBytes);
     }
 
-    /** Returns the paths whose files one change may delete or replace. A delete is a move if a put takes its content from that path. */
+    /**
+     * Returns the paths whose files one change may delete or replace. A delete is a move if a put takes its content
+     * from that path.
+     */
     static List<ByteString> mayLoseFiles(List<ChangeStep> change) {
         Set<ByteString> sources = change.stream()
                 .flatMap(operation -> operation.request.getPutsList().stream())
@@ -192,7 +203,10 @@ public record ChangeStep(Kind kind, FilePath path, ChangeProto request, String s
                 .toList();
     }
 
-    /** Returns false if {@link #path} is known to have no file, or to keep its content. The source of a move is never lost. */
+    /**
+     * Returns false if {@link #path} is known to have no file, or to keep its content. The source of a move is never
+     * lost.
+     */
     private boolean mayLoseFile() {
         ByteString own = bytes(path);
         return kind != Kind.REPAIR

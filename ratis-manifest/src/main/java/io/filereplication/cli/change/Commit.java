@@ -28,7 +28,10 @@ import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** Makes one change for a command: collects puts, restores and deletes, offers or uploads the files, and prints the result. */
+/**
+ * Makes one change for a command: collects puts, restores and deletes, offers or uploads the files, and prints the
+ * result.
+ */
 public final class Commit {
     /** Larger parts gain little from overlapping, and would need more space on the node. */
     private static final long MAX_OVERLAPPING_BYTES = 16 << 20;
@@ -60,7 +63,10 @@ public final class Commit {
                 "One change cannot have " + what + ". Nothing was done: split it, or use 'sync' or 'put -r'");
     }
 
-    /** Adds a condition. {@code version} is the field {@code lsn} of {@code stat --json}, or empty if the path must be unregistered. */
+    /**
+     * Adds a condition. {@code version} is the field {@code lsn} of {@code stat --json}, or empty if the path must be
+     * unregistered.
+     */
     void expect(String path, String version) throws CommandFailure {
         change.addExpected(ExpectProto.newBuilder().setPath(Paths.bytes(path)).setVersion(version));
     }
@@ -78,7 +84,10 @@ public final class Commit {
         return copies == null ? List.of() : List.of("--copies", copies.toString());
     }
 
-    /** Makes the change on the node of {@code command}, and prints the results. Returns the exit code. The next change begins empty. */
+    /**
+     * Makes the change on the node of {@code command}, and prints the results. Returns the exit code. The next change
+     * begins empty.
+     */
     public int run(ControlCommand command) throws CommandFailure, IOException {
         RequestProto request = takeRequest();
         Queue<List<ChangeStep>> only = new ArrayDeque<>(List.of(operations));
@@ -100,7 +109,10 @@ public final class Commit {
         return ExitCode.OK.number();
     }
 
-    /** Warns and asks if {@code changes} cannot be undone. Only the first call of a command has an effect, because it precedes all changes. */
+    /**
+     * Warns and asks if {@code changes} cannot be undone. Only the first call of a command has an effect, because it
+     * precedes all changes.
+     */
     void checkLoss(Spool.Cursor<List<ChangeStep>> changes, ControlCommand command) throws CommandFailure, IOException {
         if (!isLossChecked) {
             isLossChecked = true;
@@ -138,14 +150,17 @@ public final class Commit {
                 + ". Nothing was registered: try again when no other program writes there");
     }
 
-    /** Makes the changes of {@code splitter}, and prints the results. Returns the exit code of the last change that did not do everything, or 0. */
+    /**
+     * Makes the changes of {@code splitter}, and prints the results. Returns the exit code of the last change that did
+     * not do everything, or 0.
+     */
     public int runAll(ChangeSplitter splitter, ControlCommand command) throws CommandFailure, IOException {
         return runAll(splitter, command, entry -> print(entry, command), finding -> print(finding, command));
     }
 
     /**
-     * Like {@link #runAll(ChangeSplitter, ControlCommand)}, but passes the results on. The node copies the small files of one part while it commits the part
-     * before. No part is committed before the earlier ones have succeeded.
+     * Like {@link #runAll(ChangeSplitter, ControlCommand)}, but passes the results on. The node copies the small files
+     * of one part while it commits the part before. No part is committed before the earlier ones have succeeded.
      */
     public int runAll(
             ChangeSplitter splitter,
@@ -203,7 +218,10 @@ public final class Commit {
                 && part.stream().mapToLong(ChangeStep::sizeBytes).sum() <= MAX_OVERLAPPING_BYTES;
     }
 
-    /** Returns null after a failure. The part then begins again in its turn, so that the outcome of the part before is reported first. */
+    /**
+     * Returns null after a failure. The part then begins again in its turn, so that the outcome of the part before is
+     * reported first.
+     */
     private @Nullable Submission prepare(List<ChangeStep> part, ControlCommand command, Progress progress) {
         Submission submission = null;
         try {

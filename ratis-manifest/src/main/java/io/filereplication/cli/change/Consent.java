@@ -16,7 +16,10 @@ import java.util.Locale;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import picocli.CommandLine.Option;
 
-/** Warns before a command destroys files, and asks on a terminal. Without a terminal the command goes on, so scripts keep their exit codes. */
+/**
+ * Warns before a command destroys files, and asks on a terminal. Without a terminal the command goes on, so scripts
+ * keep their exit codes.
+ */
 public final class Consent {
     /** So many paths of the largest size fit into a message. */
     private static final int PAGE_PATHS = 1_000;
@@ -26,7 +29,10 @@ public final class Consent {
             description = "Skips the confirmation on a terminal, such as before a delete that cannot be undone.")
     private boolean isGiven;
 
-    /** Warns and returns true if the files that these changes delete and replace do not all fit into the node's trash. An older node cannot tell. */
+    /**
+     * Warns and returns true if the files that these changes delete and replace do not all fit into the node's trash.
+     * An older node cannot tell.
+     */
     static boolean warnOfLoss(Spool.Cursor<List<ChangeStep>> changes, ControlCommand command)
             throws CommandFailure, IOException {
         long files = 0;

@@ -36,8 +36,9 @@ public abstract class CopyCommand extends ControlCommand {
                     + " With -r, the contents of a directory go below TARGET, so a/x becomes TARGET/x. '.' is the top directory.";
 
     /**
-     * Begins the name of a parked marker. A move of several changes first renames {@code a/_SUCCESS} to {@code a/.fr-moving._SUCCESS}, and
-     * moves that to {@code b/_SUCCESS} last. So neither directory claims to be complete meanwhile, and an interrupted move loses no marker.
+     * Begins the name of a parked marker. A move of several changes first renames {@code a/_SUCCESS} to
+     * {@code a/.fr-moving._SUCCESS}, and moves that to {@code b/_SUCCESS} last. So neither directory claims to be
+     * complete meanwhile, and an interrupted move loses no marker.
      */
     private static final String PARKED = ".fr-moving.";
 
@@ -169,7 +170,9 @@ public abstract class CopyCommand extends ControlCommand {
         }
     }
 
-    /** Takes the folders of S3 along. A folder that the target already has, or that can be in no bucket, is not created. */
+    /**
+     * Takes the folders of S3 along. A folder that the target already has, or that can be in no bucket, is not created.
+     */
     private void planFolders(String directory, RegisteredFiles files, ChangeSplitter splitter)
             throws CommandFailure, IOException {
         Set<String> planned = new HashSet<>();
@@ -282,7 +285,10 @@ public abstract class CopyCommand extends ControlCommand {
         }
     }
 
-    /** No new path may be in a source. Otherwise the order of the changes would matter, and a second run would take the files again. */
+    /**
+     * No new path may be in a source. Otherwise the order of the changes would matter, and a second run would take the
+     * files again.
+     */
     private void requireOutside(String from, FilePath to) throws CommandFailure {
         Name above = sourceAbove(to);
         if (above != null) {

@@ -18,8 +18,9 @@ import java.util.regex.Pattern;
 /**
  * Reads a list of names, one at a time. The names are lines, or end with NUL as {@code find -print0} writes them.
  *
- * <p>The beginning of the list decides which separator applies. So a line break in a NUL-separated list is a part of a name, and never
- * makes two names of one. Quotes and spaces are a part of a name too, so the first lines that have them around a name get a warning.
+ * <p>The beginning of the list decides which separator applies. So a line break in a NUL-separated list is a part of a
+ * name, and never makes two names of one. Quotes and spaces are a part of a name too, so the first lines that have them
+ * around a name get a warning.
  */
 public final class NameList {
     /** Linux's limit for the path of a file, twice: {@code change} lists a source and a path together. */
@@ -53,7 +54,10 @@ public final class NameList {
         this.invalid = invalid;
     }
 
-    /** Reads the file {@code list}, or the standard input if {@code list} is '-'. Fails at a name that is not valid UTF-8. */
+    /**
+     * Reads the file {@code list}, or the standard input if {@code list} is '-'. Fails at a name that is not valid
+     * UTF-8.
+     */
     static void each(String list, Streams streams, Sink<String> names) throws CommandFailure, IOException {
         each(list, streams, names, name -> {
             throw ExitCode.USAGE.because(

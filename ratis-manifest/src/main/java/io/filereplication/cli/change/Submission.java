@@ -27,8 +27,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One change on its connection to the node. The node commits as soon as it has the last file, and drops the change if the connection is closed
- * before. Not thread-safe.
+ * One change on its connection to the node. The node commits as soon as it has the last file, and drops the change if
+ * the connection is closed before. Not thread-safe.
  */
 final class Submission implements AutoCloseable {
     private final ControlCommand command;
@@ -59,7 +59,10 @@ final class Submission implements AutoCloseable {
         send(puts.size(), progress);
     }
 
-    /** Like {@link #commit}. Returns false if the node has dropped the change, as it does after some minutes without a file. */
+    /**
+     * Like {@link #commit}. Returns false if the node has dropped the change, as it does after some minutes without a
+     * file.
+     */
     boolean tryCommit(Progress progress) throws CommandFailure, IOException {
         try {
             commit(progress);

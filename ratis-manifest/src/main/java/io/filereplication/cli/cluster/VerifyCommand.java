@@ -85,8 +85,8 @@ public final class VerifyCommand extends ControlCommand {
     }
 
     /**
-     * Returns true if the node itself rejects an acceptance that would delete files outside the prefix. A node of 0.3.0 or older does not,
-     * but it has nothing to accept unless it has a problem.
+     * Returns true if the node itself rejects an acceptance that would delete files outside the prefix. A node of 0.3.0
+     * or older does not, but it has nothing to accept unless it has a problem.
      */
     private boolean guardsPrefix() throws CommandFailure {
         NodeStatus status;

@@ -34,7 +34,10 @@ public final class ArgumentCheck {
 
     private ArgumentCheck() {}
 
-    /** Checks {@code arguments}, which must be all arguments of {@code main}, and the variable that names the node's directory. */
+    /**
+     * Checks {@code arguments}, which must be all arguments of {@code main}, and the variable that names the node's
+     * directory.
+     */
     public static void requireReadable(List<String> arguments) throws CommandFailure {
         boolean utf8 = isUtf8Locale();
         String directory = System.getenv().getOrDefault(DIRECTORY, "");
@@ -81,7 +84,10 @@ public final class ArgumentCheck {
                 what + " cannot be read, because the locale is not UTF-8: run 'export LC_ALL=C.UTF-8' first");
     }
 
-    /** Returns the bytes of an argument. {@code fromEnd} counts from the last argument, which is 1. Empty if the platform does not provide them. */
+    /**
+     * Returns the bytes of an argument. {@code fromEnd} counts from the last argument, which is 1. Empty if the
+     * platform does not provide them.
+     */
     private static byte[] typed(int fromEnd) {
         try {
             String[] all =
@@ -101,7 +107,10 @@ public final class ArgumentCheck {
         }
     }
 
-    /** Parses a duration such as {@code 500ms}, {@code 30s} or {@code 5min}, with Ratis's units. A number without a unit means seconds. */
+    /**
+     * Parses a duration such as {@code 500ms}, {@code 30s} or {@code 5min}, with Ratis's units. A number without a unit
+     * means seconds.
+     */
     public static Duration duration(String text) {
         try {
             TimeDuration duration = TimeDuration.valueOf(text.strip(), TimeUnit.SECONDS);

@@ -33,7 +33,10 @@ public final class Paths {
         }
     }
 
-    /** Returns {@code text} with its control characters replaced. The text may come from an untrusted source and must not control the terminal. */
+    /**
+     * Returns {@code text} with its control characters replaced. The text may come from an untrusted source and must
+     * not control the terminal.
+     */
     public static String printable(String text) {
         return CONTROL.matcher(text).replaceAll("?");
     }

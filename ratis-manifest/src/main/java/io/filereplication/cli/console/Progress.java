@@ -8,7 +8,10 @@ public interface Progress extends AutoCloseable {
     /** Shows nothing. */
     Progress NONE = (task, done, total, bytes) -> {};
 
-    /** Shows that {@code done} of {@code total} (0: unknown) is finished in {@code task}. {@code bytes} is true for bytes and false for files. */
+    /**
+     * Shows that {@code done} of {@code total} (0: unknown) is finished in {@code task}. {@code bytes} is true for
+     * bytes and false for files.
+     */
     void show(String task, long done, long total, boolean bytes);
 
     default void show(ProgressProto progress) {

@@ -30,7 +30,10 @@ public record Streams(InputStream in, PrintStream out, PrintStream err, boolean 
         err.println(line);
     }
 
-    /** Returns a stream that escapes control characters in printed text, so that no name or argument can control the terminal. */
+    /**
+     * Returns a stream that escapes control characters in printed text, so that no name or argument can control the
+     * terminal.
+     */
     public static PrintStream escaping(PrintStream stream) {
         return stream instanceof Escaping ? stream : new Escaping(stream);
     }
@@ -40,7 +43,9 @@ public record Streams(InputStream in, PrintStream out, PrintStream err, boolean 
         return stream instanceof Escaping escaping ? escaping.target : stream;
     }
 
-    /** Escapes control characters other than tabs and line feeds in the form of JSON, so that JSON keeps its meaning. */
+    /**
+     * Escapes control characters other than tabs and line feeds in the form of JSON, so that JSON keeps its meaning.
+     */
     static String escaped(String text) {
         if (text.chars().noneMatch(Streams::isControl)) {
             return text;
@@ -55,7 +60,10 @@ public record Streams(InputStream in, PrintStream out, PrintStream err, boolean 
         return Character.isISOControl(c) && c != '\n' && c != '\t';
     }
 
-    /** In a subclass, {@code println} and {@code printf} call {@link #print(String)}. Bytes, such as those of a file, pass unchanged. */
+    /**
+     * In a subclass, {@code println} and {@code printf} call {@link #print(String)}. Bytes, such as those of a file,
+     * pass unchanged.
+     */
     private static final class Escaping extends PrintStream {
         private final PrintStream target;
 

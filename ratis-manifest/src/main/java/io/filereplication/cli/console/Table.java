@@ -7,8 +7,8 @@ import java.util.Map;
 import java.util.stream.Stream;
 
 /**
- * Formats a table. Columns are as wide as their content, and the last one is not padded. Control characters in cells are
- * replaced, so that they cannot control the terminal.
+ * Formats a table. Columns are as wide as their content, and the last one is not padded. Control characters in cells
+ * are replaced, so that they cannot control the terminal.
  */
 public final class Table {
     private final List<List<String>> rows = new ArrayList<>();

@@ -31,12 +31,12 @@ import java.util.stream.Stream;
  *   .followed                 7315000
  * </pre>
  *
- * <p>The numbers are milliseconds during which a command followed this directory. They only grow. The wall clock can jump, and an
- * old view could then be deleted at once. Earlier builds named their views after the wall clock. The count then goes on from the
- * highest of these numbers.
+ * <p>The numbers are milliseconds during which a command followed this directory. They only grow. The wall clock can
+ * jump, and an old view could then be deleted at once. Earlier builds named their views after the wall clock. The count
+ * then goes on from the highest of these numbers.
  *
- * <p>The replaced views have a budget: a tenth of the disk's bytes, and a tenth of its inodes. Once they use half of it, new views are spaced
- * so that the other half lasts until the present ones have expired.
+ * <p>The replaced views have a budget: a tenth of the disk's bytes, and a tenth of its inodes. Once they use half of
+ * it, new views are spaced so that the other half lasts until the present ones have expired.
  */
 final class LinkedViews {
     static final String CURRENT = "current";
@@ -64,10 +64,16 @@ final class LinkedViews {
     private final Ticker clock;
     private final long begunNanos;
     private final long begunMillis;
-    /** Views that were replaced before this time count as replaced at this time, because their numbers come from the wall clock. */
+    /**
+     * Views that were replaced before this time count as replaced at this time, because their numbers come from the
+     * wall clock.
+     */
     private final long firstMillis;
 
-    /** The prefix of this command's unfinished views. If it deleted those of a second command, that one would show their remains. */
+    /**
+     * The prefix of this command's unfinished views. If it deleted those of a second command, that one would show their
+     * remains.
+     */
     private final String unfinished =
             "." + VIEW + (10_000_000 + (UUID.randomUUID().hashCode() >>> 8));
 
@@ -117,7 +123,10 @@ final class LinkedViews {
         return begunMillis + TimeUnit.NANOSECONDS.toMillis(clock.nanoTime() - begunNanos);
     }
 
-    /** Returns a name for an unfinished view. It is a new one each time, because the node may still work on a request that has failed. */
+    /**
+     * Returns a name for an unfinished view. It is a new one each time, because the node may still work on a request
+     * that has failed.
+     */
     Path next() {
         return directory.resolve(unfinished + ++requests);
     }
@@ -127,7 +136,10 @@ final class LinkedViews {
         return directory.resolve(CURRENT);
     }
 
-    /** Gives a finished view its name, and returns it. Points the link {@code current} to it in one atomic step, so readers always find a directory. */
+    /**
+     * Gives a finished view its name, and returns it. Points the link {@code current} to it in one atomic step, so
+     * readers always find a directory.
+     */
     Path makeCurrent(Path finished) throws IOException {
         Path view = view(Math.max(now(), numbers(VIEW).stream().reduce(0L, Math::max) + 1));
         Path link = directory.resolve("." + CURRENT);
@@ -142,7 +154,10 @@ final class LinkedViews {
         return directory.resolve(VIEW + number);
     }
 
-    /** Deletes unfinished views, and those that were replaced long enough ago, but never the one to which {@code current} points. */
+    /**
+     * Deletes unfinished views, and those that were replaced long enough ago, but never the one to which
+     * {@code current} points.
+     */
     void deleteExpired() throws IOException {
         for (long number : numbers(unfinished)) {
             Trees.deleteOldView(directory.resolve(unfinished + number), undeletable, warnings);
@@ -181,7 +196,9 @@ final class LinkedViews {
         return used < 0.5 ? 0 : Math.max(0, (used < 1 ? due : Math.max(due, firstExpiry)) - now());
     }
 
-    /** Measures what only a replaced view keeps on the disk: its directories, and the files that the next view lacks. */
+    /**
+     * Measures what only a replaced view keeps on the disk: its directories, and the files that the next view lacks.
+     */
     private double share(Path view, Path next) {
         LongSummaryStatistics own = new LongSummaryStatistics();
         try {

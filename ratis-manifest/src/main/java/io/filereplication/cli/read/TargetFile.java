@@ -12,7 +12,10 @@ import java.util.UUID;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** A local file that {@code get} writes under a temporary name, and that gets its own name only when it is complete and durable. */
+/**
+ * A local file that {@code get} writes under a temporary name, and that gets its own name only when it is complete and
+ * durable.
+ */
 final class TargetFile implements AutoCloseable {
     private static final Pattern PARTIAL = Pattern.compile("\\.fr-(\\d{1,18})-[0-9a-f-]{36}\\.partial");
 

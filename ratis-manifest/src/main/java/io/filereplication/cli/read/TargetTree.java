@@ -26,7 +26,10 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** The local directory that {@code get -r} fills. No link below it is followed, and no node's storage root is entered. Not thread-safe. */
+/**
+ * The local directory that {@code get -r} fills. No link below it is followed, and no node's storage root is entered.
+ * Not thread-safe.
+ */
 final class TargetTree {
     private final Path root;
     private final Set<String> listed = new HashSet<>();
@@ -88,7 +91,10 @@ final class TargetTree {
         return resolve(place, segments[segments.length - 1]);
     }
 
-    /** Resolves {@code name}, and throws if it exists only under another spelling. A listing is slow, so it is made only if two spellings both seem to exist. */
+    /**
+     * Resolves {@code name}, and throws if it exists only under another spelling. A listing is slow, so it is made only
+     * if two spellings both seem to exist.
+     */
     private Path resolve(Path directory, String name) throws IOException {
         Path place = directory.resolve(name);
         var all = Stream.of(name.toLowerCase(ROOT), name.toUpperCase(ROOT), normalize(name, NFC), normalize(name, NFD));
@@ -113,7 +119,10 @@ final class TargetTree {
         }
     }
 
-    /** Returns true if the file at {@code place} has the content of {@code entry}. Throws if something else is in the way. */
+    /**
+     * Returns true if the file at {@code place} has the content of {@code entry}. Throws if something else is in the
+     * way.
+     */
     boolean has(Path place, FileEntry entry, boolean mayReplaceLinks, FileHasher.Progress<CommandFailure> reading)
             throws CommandFailure, IOException {
         BasicFileAttributes seen = stat(place);

@@ -28,8 +28,8 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One run of {@code get -r}. The node lists the files of one log index in pages, and sends those of a page that the target lacks. A file
- * that cannot be written is named, and the others follow.
+ * One run of {@code get -r}. The node lists the files of one log index in pages, and sends those of a page that the
+ * target lacks. A file that cannot be written is named, and the others follow.
  */
 final class TreeDownload {
     /** Files are synced together, which saves journal commits, at the end of a page or after this many bytes. */
@@ -186,7 +186,9 @@ final class TreeDownload {
         progress.show("getting", doneBytes, totalBytes, true);
     }
 
-    /** Syncs all files before the first rename, because each rename would make the next sync commit the journal again. */
+    /**
+     * Syncs all files before the first rename, because each rename would make the next sync commit the journal again.
+     */
     private void publishBatch() throws CommandFailure {
         try {
             for (Arriving each : batch) {

@@ -60,7 +60,9 @@ public final class RecoverCommand implements Callable<Integer> {
     /** Maximum number of missing files in the output for people. */
     private static final int MAX_LISTED = 20;
 
-    /** An embedded server leaves this file beside its control socket. The plugin's {@code ControlDirectory} writes it. */
+    /**
+     * An embedded server leaves this file beside its control socket. The plugin's {@code ControlDirectory} writes it.
+     */
     private static final String DESCRIPTION = "control.properties";
 
     private final Streams streams;

@@ -102,7 +102,10 @@ public final class SecretCommand {
             return ExitCode.OK.number();
         }
 
-        /** The keys belong in a node's directory, which does not exist before its first start. It is private, as the node would create it. */
+        /**
+         * The keys belong in a node's directory, which does not exist before its first start. It is private, as the
+         * node would create it.
+         */
         private static void createDirectoryOf(Path file) throws CommandFailure {
             Path directory = file.getParent();
             try {

@@ -7,11 +7,12 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs an action when the process gets a termination signal. The process can then close everything and choose its exit code. A
- * JVM shutdown hook cannot do that: after SIGTERM the exit code is always 143, and hooks also run after a fatal error.
+ * Runs an action when the process gets a termination signal. The process can then close everything and choose its exit
+ * code. A JVM shutdown hook cannot do that: after SIGTERM the exit code is always 143, and hooks also run after a fatal
+ * error.
  *
- * <p>Uses {@code sun.misc.Signal} from the module {@code jdk.unsupported}, which has no supported replacement. It is called by
- * reflection, because the compiler warns about direct use.
+ * <p>Uses {@code sun.misc.Signal} from the module {@code jdk.unsupported}, which has no supported replacement. It is
+ * called by reflection, because the compiler warns about direct use.
  */
 final class Termination {
     private static final Logger LOG = LoggerFactory.getLogger(Termination.class);

@@ -63,7 +63,10 @@ public final class NodeOption {
         }
     }
 
-    /** Connects for a request that makes the node write to {@code target}. Fails if that path leads the node to another place. */
+    /**
+     * Connects for a request that makes the node write to {@code target}. Fails if that path leads the node to another
+     * place.
+     */
     public ControlClient connectToWrite(Path target) throws CommandFailure {
         PlaceProto place = Place.of(target);
         DoneProto done = runIfKnown(RequestProto.newBuilder().setPlace(place), reply -> {});

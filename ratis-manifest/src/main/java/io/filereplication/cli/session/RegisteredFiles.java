@@ -136,8 +136,8 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
     }
 
     /**
-     * Passes the files below a directory to {@code each}, in path order and as they are at one current log index. {@code each} must not use this
-     * object.
+     * Passes the files below a directory to {@code each}, in path order and as they are at one current log index.
+     * {@code each} must not use this object.
      *
      * @return the number of files
      */
@@ -145,7 +145,10 @@ public record RegisteredFiles(ControlClient client, Streams streams) implements 
         return inventory(InventoryProto.newBuilder().setPrefix(prefix).build(), file -> each.accept(file.entry()));
     }
 
-    /** Returns the markers of the S3 folders in a directory, with its own. A bucket is no folder: only S3 deletes its marker. */
+    /**
+     * Returns the markers of the S3 folders in a directory, with its own. A bucket is no folder: only S3 deletes its
+     * marker.
+     */
     public List<FileEntry> folders(String prefix) throws CommandFailure, IOException {
         List<FileEntry> markers = new ArrayList<>();
         long unused = below(S3Files.marker(prefix), marker -> {

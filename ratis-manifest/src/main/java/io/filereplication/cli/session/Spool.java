@@ -23,8 +23,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Parser;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A list that may be larger than the heap. Whenever its items outgrow a limit, they are written to a temporary file as one run. A sorted
- * spool sorts each run, and merges the runs when it is read. The file has no name, so a killed command leaves nothing behind. Not thread-safe.
+ * A list that may be larger than the heap. Whenever its items outgrow a limit, they are written to a temporary file as
+ * one run. A sorted spool sorts each run, and merges the runs when it is read. The file has no name, so a killed
+ * command leaves nothing behind. Not thread-safe.
  */
 public final class Spool<T> implements AutoCloseable {
     private static final long MAX_HEAP_BYTES =
@@ -41,7 +42,8 @@ public final class Spool<T> implements AutoCloseable {
     private long size;
 
     /**
-     * Converts items to messages of {@code spool.proto} and back. Only the items that are written to the file are converted.
+     * Converts items to messages of {@code spool.proto} and back. Only the items that are written to the file are
+     * converted.
      *
      * @param heapBytes estimates the heap that an item occupies
      */

@@ -14,10 +14,11 @@ import java.util.Deque;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Compares a source, which is a directory or a backup, with the registered files, in one pass over both. Changes nothing. Not thread-safe.
+ * Compares a source, which is a directory or a backup, with the registered files, in one pass over both. Changes
+ * nothing. Not thread-safe.
  *
- * <p>In path order, {@code a.txt} lies between the file {@code a} and the file {@code a/b} that conflicts with it. So a path that only one
- * side has stays <i>open</i> until the pass has left its directory.
+ * <p>In path order, {@code a.txt} lies between the file {@code a} and the file {@code a/b} that conflicts with it. So a
+ * path that only one side has stays <i>open</i> until the pass has left its directory.
  *
  * @param <F> a file of the source
  */
@@ -41,11 +42,16 @@ public final class Comparison<F> {
     public interface Source<F> {
         FilePath path(F file);
 
-        /** Returns the step for {@code file}, at this position or at one of its own. Returns null if the file is rejected. */
+        /**
+         * Returns the step for {@code file}, at this position or at one of its own. Returns null if the file is
+         * rejected.
+         */
         @Nullable
         Step<F> compare(F file, @Nullable Registered registered, long position) throws CommandFailure, IOException;
 
-        /** Returns the action for a registered file that the source lacks, or null if the comparison ignores that file. */
+        /**
+         * Returns the action for a registered file that the source lacks, or null if the comparison ignores that file.
+         */
         @Nullable
         Action absent(FilePath path);
     }
@@ -91,7 +97,10 @@ public final class Comparison<F> {
             @Nullable FileEntry entry,
             @Nullable Sha256 sha256) {}
 
-    /** @param steps receives the puts and the unchanged files in path order, and the step of an open path when it is closed */
+    /**
+     * @param steps receives the puts and the unchanged files in path order, and the step of an open path when it is
+     *     closed
+     */
     public Comparison(Source<F> source, Spool.Sink<Step<F>> steps) {
         this.source = source;
         this.steps = steps;

@@ -34,8 +34,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Remembers the SHA-256 of each source file between commands, for as long as the file keeps its {@link Stamp}. There is one cache file for
- * each pair of source directory and prefix. A missing, damaged or foreign cache file costs only time. Not thread-safe.
+ * Remembers the SHA-256 of each source file between commands, for as long as the file keeps its {@link Stamp}. There is
+ * one cache file for each pair of source directory and prefix. A missing, damaged or foreign cache file costs only
+ * time. Not thread-safe.
  *
  * <pre>
  *   bytes  5  "FRDC" and the version, 1. Then one record for each file, in path order, big-endian:
@@ -46,11 +47,11 @@ import org.jspecify.annotations.Nullable;
  *          4  the CRC32C of the record
  * </pre>
  *
- * <p>Two writes within one tick of the file system's clock leave the same stamp. So a file is remembered only if its ctime was older than
- * a tick when the command began, and if its stamp after the hashing is still that of the walk.
+ * <p>Two writes within one tick of the file system's clock leave the same stamp. So a file is remembered only if its
+ * ctime was older than a tick when the command began, and if its stamp after the hashing is still that of the walk.
  *
- * <p>The command keeps the digests, because the node may run in a container or as another user. Size and mtime alone prove nothing, because
- * builds and archives set the mtime.
+ * <p>The command keeps the digests, because the node may run in a container or as another user. Size and mtime alone
+ * prove nothing, because builds and archives set the mtime.
  */
 public final class DigestCache implements AutoCloseable {
     private static final byte[] MAGIC = "FRDC\u0001".getBytes(StandardCharsets.US_ASCII);
@@ -62,7 +63,10 @@ public final class DigestCache implements AutoCloseable {
     static final Duration FINE_TICK = Duration.ofMillis(50);
     /** For file systems that store whole seconds. */
     private static final Duration COARSE_TICK = Duration.ofSeconds(2);
-    /** File systems whose ctime changes with every write. FAT, SMB and most of FUSE have no such time, and images have a fixed one. */
+    /**
+     * File systems whose ctime changes with every write. FAT, SMB and most of FUSE have no such time, and images have a
+     * fixed one.
+     */
     private static final Set<String> WITH_CTIME = Set.of(
             "apfs",
             "bcachefs",
@@ -282,7 +286,10 @@ public final class DigestCache implements AutoCloseable {
             return pathBytes > 0;
         }
 
-        /** Returns the digest of {@code source} if its record has its stamp. Copies the records before it to {@code passed}. */
+        /**
+         * Returns the digest of {@code source} if its record has its stamp. Copies the records before it to
+         * {@code passed}.
+         */
         @Nullable
         Sha256 find(LocalFile source, @Nullable OutputStream passed) throws IOException {
             int length = source.path().copyUtf8To(wanted);

@@ -30,8 +30,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * A local directory as the source of a {@link Comparison}. Not thread-safe.
  *
- * <p>The digest of a file comes from the cache, or else the file is hashed. A large file is offered to the node, because a command runs
- * without Java's second compiler, and hashes several times more slowly.
+ * <p>The digest of a file comes from the cache, or else the file is hashed. A large file is offered to the node,
+ * because a command runs without Java's second compiler, and hashes several times more slowly.
  */
 public final class DirectorySource implements Comparison.Source<LocalFile> {
     /** A smaller file is hashed in less time than a request takes. */
@@ -117,7 +117,10 @@ public final class DirectorySource implements Comparison.Source<LocalFile> {
         return tree.isExcluded(path) ? Action.PROTECTED : rules.deletes ? Action.DELETED : Action.STAYS;
     }
 
-    /** At the top directory, the markers are among the registered files. Buckets stay, and {@link TreeChange} deletes folders. */
+    /**
+     * At the top directory, the markers are among the registered files. Buckets stay, and {@link TreeChange} deletes
+     * folders.
+     */
     boolean isMarkerOfS3(FilePath path) {
         return tree.prefix.isEmpty() && S3Files.isMarker(path);
     }

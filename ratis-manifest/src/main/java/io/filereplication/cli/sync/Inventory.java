@@ -15,7 +15,10 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import org.jspecify.annotations.Nullable;
 
-/** The registered files below a prefix at one current log index. A thread receives them, so the command can walk its source meanwhile. */
+/**
+ * The registered files below a prefix at one current log index. A thread receives them, so the command can walk its
+ * source meanwhile.
+ */
 final class Inventory implements AutoCloseable {
     /** Maximum number of paths that a request can name. */
     static final int MAX_PATHS = 1_000;
@@ -54,7 +57,9 @@ final class Inventory implements AutoCloseable {
         }
     }
 
-    /** Waits for all files, and returns them in path order. Returns null if the node's build is too old to tell them. */
+    /**
+     * Waits for all files, and returns them in path order. Returns null if the node's build is too old to tell them.
+     */
     Spool.@Nullable Cursor<Registered> await() throws CommandFailure, IOException, InterruptedException {
         try {
             return receiving.get() ? files.read() : null;

@@ -27,8 +27,9 @@ import java.util.Deque;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The files below a directory that a command puts, sorted by their paths in the cluster. A walk or a list finds them. Everything that is
- * left out is named on the standard error, and so is every file that stops the command. Not thread-safe.
+ * The files below a directory that a command puts, sorted by their paths in the cluster. A walk or a list finds them.
+ * Everything that is left out is named on the standard error, and so is every file that stops the command. Not
+ * thread-safe.
  */
 @SuppressWarnings("EnumOrdinal") // a spool ends with the process that wrote it
 public final class SourceTree implements AutoCloseable {
@@ -270,7 +271,10 @@ public final class SourceTree implements AutoCloseable {
         }
     }
 
-    /** Returns false if Java has replaced bytes of {@code name}, which is the end of {@code file}. Two such names could become one. */
+    /**
+     * Returns false if Java has replaced bytes of {@code name}, which is the end of {@code file}. Two such names could
+     * become one.
+     */
     private static boolean isDecoded(Path file, String name) {
         try {
             return name.indexOf('\uFFFD') < 0 || file.endsWith(name);
@@ -321,7 +325,10 @@ public final class SourceTree implements AutoCloseable {
         }
     }
 
-    /** Fails if the directory was replaced, or if one of its files has vanished. The walk may then have missed other files, too. */
+    /**
+     * Fails if the directory was replaced, or if one of its files has vanished. The walk may then have missed other
+     * files, too.
+     */
     void requireStillThere() throws CommandFailure, IOException {
         if (!Files.exists(root) || !Stamp.of(root).isSameInode(rootStamp)) {
             throw Commit.changed(root.toString(), "it is gone, or another directory");

@@ -10,7 +10,8 @@ import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The result of one stat. Every write changes the stamp of a file, because a program can set the modification time, but not the ctime.
+ * The result of one stat. Every write changes the stamp of a file, because a program can set the modification time, but
+ * not the ctime.
  *
  * @param type the bits of the mode that say what kind of object this is
  * @param changedNanos the ctime, since the epoch

@@ -41,7 +41,10 @@ import java.util.Set;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
-/** Brings a directory into the cluster, for {@code sync} and {@code put}: first {@link #compare}, then {@link #commit}. Not thread-safe. */
+/**
+ * Brings a directory into the cluster, for {@code sync} and {@code put}: first {@link #compare}, then {@link #commit}.
+ * Not thread-safe.
+ */
 @SuppressWarnings("EnumOrdinal") // a spool ends with the process that wrote it
 final class TreeChange implements AutoCloseable {
     /** Nodes share the bytes of files above this size, so only for those it pays to look for a former path. */
@@ -166,11 +169,13 @@ final class TreeChange implements AutoCloseable {
     }
 
     /**
-     * Makes the changes. Returns the exit code. Other writers are detected afterwards, because a condition for each unchanged file would
-     * miss new files. A lock file for the prefix would miss a put, and a prefix inside another one.
+     * Makes the changes. Returns the exit code. Other writers are detected afterwards, because a condition for each
+     * unchanged file would miss new files. A lock file for the prefix would miss a put, and a prefix inside another
+     * one.
      *
-     * @param isConditional true if the command fails when another writer has changed the files since the comparison. A change that
-     *     touches the same paths is rejected; other paths are checked afterwards, because a log entry has no condition on a prefix
+     * @param isConditional true if the command fails when another writer has changed the files since the comparison. A
+     *     change that touches the same paths is rejected; other paths are checked afterwards, because a log entry has
+     *     no condition on a prefix
      */
     int commit(Commit commit, boolean isConditional, Spool.Sink<FileEntry> registered)
             throws CommandFailure, IOException, InterruptedException {
@@ -306,7 +311,9 @@ final class TreeChange implements AutoCloseable {
         }
     }
 
-    /** Deletes the folders of S3 that the source does not have, and that have no files any more. Returns the exit code. */
+    /**
+     * Deletes the folders of S3 that the source does not have, and that have no files any more. Returns the exit code.
+     */
     int deleteFolders() throws CommandFailure, IOException {
         try (ChangeSplitter splitter = ChangeSplitter.inGivenOrder()) {
             try (RegisteredFiles files = command.registeredFiles()) {
@@ -404,7 +411,10 @@ final class TreeChange implements AutoCloseable {
         }
     }
 
-    /** The large registered files that a source may have been renamed from. Beyond an eighth of the heap, further files are not noted. */
+    /**
+     * The large registered files that a source may have been renamed from. Beyond an eighth of the heap, further files
+     * are not noted.
+     */
     private static final class FormerPaths {
         final Map<Sha256, FilePath> paths = new HashMap<>();
         final Set<Long> sizes = new HashSet<>();

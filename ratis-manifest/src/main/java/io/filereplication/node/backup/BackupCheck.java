@@ -18,8 +18,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 
 /**
- * Compares files of backups with their entries, by hashing. Sizes and times prove nothing, because a disk changes bytes without them. A
- * large file that several backups share is hashed once. Not thread-safe.
+ * Compares files of backups with their entries, by hashing. Sizes and times prove nothing, because a disk changes bytes
+ * without them. A large file that several backups share is hashed once. Not thread-safe.
  */
 public final class BackupCheck {
     private static final int BUFFER_BYTES = 256 << 10;
@@ -55,7 +55,9 @@ public final class BackupCheck {
         this.listener = listener;
     }
 
-    /** Checks the list and each file, and passes the files that are not intact to {@code faults}. Returns their number. */
+    /**
+     * Checks the list and each file, and passes the files that are not intact to {@code faults}. Returns their number.
+     */
     public long check(Backup backup, BiConsumer<FileEntry, Found> faults) throws IOException, CommandFailure {
         long count = 0;
         try (BackupList list = backup.entries()) {

@@ -45,8 +45,8 @@ import org.jspecify.annotations.Nullable;
  *                                                         older builds have none
  * </pre>
  *
- * <p>The list of a backup of a prefix has the field {@code prefix} and format 2, which older builds reject. They would take it for a
- * backup of all files.
+ * <p>The list of a backup of a prefix has the field {@code prefix} and format 2, which older builds reject. They would
+ * take it for a backup of all files.
  */
 public final class BackupList implements AutoCloseable {
     static final String FILE = FilePath.RESERVED_SEGMENT + "/files";
@@ -128,8 +128,8 @@ public final class BackupList implements AutoCloseable {
     }
 
     /**
-     * Returns the next entry in path order, or null after the last one. Some damage shows only at the end, so read the list once to its
-     * end before you act on it.
+     * Returns the next entry in path order, or null after the last one. Some damage shows only at the end, so read the
+     * list once to its end before you act on it.
      */
     public @Nullable FileEntry next() throws IOException, CommandFailure {
         if (hasEnded) {
@@ -200,7 +200,9 @@ public final class BackupList implements AutoCloseable {
         return utf8.decode(ByteBuffer.wrap(buffer, start - length, length)).toString();
     }
 
-    /** Moves the unfinished line to the beginning of the buffer, and reads more. Returns false at the end of the file. */
+    /**
+     * Moves the unfinished line to the beginning of the buffer, and reads more. Returns false at the end of the file.
+     */
     private boolean fill() throws IOException, CommandFailure {
         System.arraycopy(buffer, start, buffer, 0, end - start);
         end -= start;

@@ -41,9 +41,9 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Writes a {@link Backup}. On the file system of the node's files, it consists of hard links. On another one, each file comes from the
- * first of these that has it: an interrupted backup, a hard link to an earlier backup, a copy from the node. Every file is hashed,
- * wherever it comes from, and a damaged one is replaced by a copy.
+ * Writes a {@link Backup}. On the file system of the node's files, it consists of hard links. On another one, each file
+ * comes from the first of these that has it: an interrupted backup, a hard link to an earlier backup, a copy from the
+ * node. Every file is hashed, wherever it comes from, and a damaged one is replaced by a copy.
  *
  * <p>Used once, by one thread.
  */
@@ -53,7 +53,10 @@ public final class BackupWriter {
     private static final String LINKING = ".linking";
     /** The files have the modes of published files, which only the storage root protects. */
     private static final Set<PosixFilePermission> PRIVATE = PosixFilePermissions.fromString("rwx------");
-    /** Only files of this size are found under another path in an earlier backup. Smaller ones are copied as fast as they are checked. */
+    /**
+     * Only files of this size are found under another path in an earlier backup. Smaller ones are copied as fast as
+     * they are checked.
+     */
     private static final long MIN_MOVED_BYTES = 1 << 20;
 
     private static final int MAX_MOVED = 200_000;
@@ -65,7 +68,10 @@ public final class BackupWriter {
 
     /** Provides the files of a backup. Each method cancels the backup by throwing. */
     public interface Source {
-        /** Waits until the node has all files, and links them into {@code directory} unless that is null. They are in path order. */
+        /**
+         * Waits until the node has all files, and links them into {@code directory} unless that is null. They are in
+         * path order.
+         */
         View await(@Nullable Path directory) throws IOException, CommandFailure, StorageException, InterruptedException;
 
         /** Opens a file that {@link #await} has returned. Waits while the node moves or repairs the file. */
@@ -245,7 +251,10 @@ public final class BackupWriter {
         }
     }
 
-    /** Returns the backups that probably have the most files of this one: the newest, and the newest of this prefix and of all files. */
+    /**
+     * Returns the backups that probably have the most files of this one: the newest, and the newest of this prefix and
+     * of all files.
+     */
     private List<Backup> earlier() throws IOException, CommandFailure {
         Instant now = Objects.requireNonNull(Backups.time(target));
         List<Backup> all = new ArrayList<>(Backups.all(backups, (directory, failure) -> {}));
@@ -261,7 +270,9 @@ public final class BackupWriter {
                 .toList();
     }
 
-    /** Links the files that {@code earlier} has under the same path, then the large ones that it has under another path. */
+    /**
+     * Links the files that {@code earlier} has under the same path, then the large ones that it has under another path.
+     */
     private void takeOver(Backup earlier) throws IOException {
         try {
             try (BackupList list = earlier.entries()) {

@@ -21,11 +21,12 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Deletes all but the newest backups of each series. A series has one cluster and one prefix, so the backups of a new, empty cluster or
- * of a prefix never displace a backup of all files. A new backup prunes only its own series, because other jobs may keep other
- * numbers. The newest backup of a series that has files and is intact always stays.
+ * Deletes all but the newest backups of each series. A series has one cluster and one prefix, so the backups of a new,
+ * empty cluster or of a prefix never displace a backup of all files. A new backup prunes only its own series, because
+ * other jobs may keep other numbers. The newest backup of a series that has files and is intact always stays.
  *
- * <p>A backup loses its name before its first file, so an interrupted pruning leaves no incomplete backup. Used once, by one thread.
+ * <p>A backup loses its name before its first file, so an interrupted pruning leaves no incomplete backup. Used once,
+ * by one thread.
  */
 public final class Pruning {
 

@@ -30,7 +30,9 @@ import org.jspecify.annotations.Nullable;
 /** Handles {@code backup}: chooses the files of a backup, waits for them, and passes them to a {@link BackupWriter}. */
 record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conversation) {
     private static final Duration MIN_OPEN_WAIT = Duration.ofSeconds(2);
-    /** A file that still cannot be opened was changed or deleted by another program, which the node may not know yet. */
+    /**
+     * A file that still cannot be opened was changed or deleted by another program, which the node may not know yet.
+     */
     private static final int ATTEMPTS_BEFORE_REPAIR = 2;
 
     DoneProto execute(BackupProto request) throws CommandFailure, IOException, InterruptedException, StorageException {
@@ -182,7 +184,9 @@ record BackupRequest(ReplicatedGroup group, Path storageRoot, Conversation conve
         }
     }
 
-    /** Waits until this node has every file of the backup, and links them into {@code directory} unless that is null. */
+    /**
+     * Waits until this node has every file of the backup, and links them into {@code directory} unless that is null.
+     */
     private View awaitFiles(PendingView pending, @Nullable Path directory, Deadline deadline)
             throws CommandFailure, IOException, InterruptedException, StorageException {
         View view = ViewRequest.await(pending, directory, deadline, conversation);

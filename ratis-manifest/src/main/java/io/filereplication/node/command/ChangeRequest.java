@@ -241,7 +241,10 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
         }
     }
 
-    /** Takes the content of {@code put} from the registered file that its hint names. Returns false if the source is needed. */
+    /**
+     * Takes the content of {@code put} from the registered file that its hint names. Returns false if the source is
+     * needed.
+     */
     private boolean copySame(PutProto put, FileChange change, Set<FilePath> toDelete)
             throws IOException, InterruptedException {
         if (put.getSamePath().isEmpty()) {
@@ -348,7 +351,9 @@ record ChangeRequest(ReplicatedGroup group, Conversation conversation) {
         return Optional.ofNullable(present);
     }
 
-    /** An offered file. The command sees the progress of the copy, and can cancel the copy by closing the connection. */
+    /**
+     * An offered file. The command sees the progress of the copy, and can cancel the copy by closing the connection.
+     */
     private static final class Watched implements SeekableByteChannel {
         private final FileChannel file;
         private final Conversation conversation;

@@ -28,7 +28,10 @@ import java.util.Objects;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
-/** Gives a command what it needs to compare a directory with the registered files: their entries, and the digests of its sources. */
+/**
+ * Gives a command what it needs to compare a directory with the registered files: their entries, and the digests of its
+ * sources.
+ */
 record CompareRequest(ReplicatedGroup group, Path storageRoot, Conversation conversation) {
     /** So many entries of the largest size fit into a message. */
     private static final int PAGE_ENTRIES = 500;

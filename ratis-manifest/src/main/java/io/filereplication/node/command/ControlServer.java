@@ -99,8 +99,8 @@ public final class ControlServer implements AutoCloseable {
     }
 
     /**
-     * Listens at {@code path}. {@code scheduler} needs one worker more than {@value #CONNECTIONS}, and is closed with this
-     * server. {@code name} is used in log lines.
+     * Listens at {@code path}. {@code scheduler} needs one worker more than {@value #CONNECTIONS}, and is closed with
+     * this server. {@code name} is used in log lines.
      */
     static ControlServer listen(Path path, String name, Scheduler scheduler, Commands commands)
             throws CommandFailure, IOException {

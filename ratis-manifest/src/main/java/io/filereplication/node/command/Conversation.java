@@ -58,7 +58,10 @@ final class Conversation {
     private final MessageChannel channel;
     private final Scheduler scheduler;
     private long nextProgressNanos;
-    /** The timeout of the read or write that is under way. Only {@link #watch} reads it, because a timer for each message would slow a tree. */
+    /**
+     * The timeout of the read or write that is under way. Only {@link #watch} reads it, because a timer for each
+     * message would slow a tree.
+     */
     private volatile long deadlineNanos = NEVER;
 
     private volatile Scheduler.Cancellable timer = () -> {};
@@ -74,13 +77,16 @@ final class Conversation {
     @FunctionalInterface
     interface Handler {
         /**
-         * Sends all replies through {@code conversation}, except the last one, which is returned. A lost connection is a failure like any
-         * other, whose report then fails too.
+         * Sends all replies through {@code conversation}, except the last one, which is returned. A lost connection is
+         * a failure like any other, whose report then fails too.
          */
         DoneProto execute(RequestProto request, Conversation conversation) throws CommandFailure, InterruptedException;
     }
 
-    /** Handles one request after another, until a request fails or the command closes the connection. {@code node} begins log lines. */
+    /**
+     * Handles one request after another, until a request fails or the command closes the connection. {@code node}
+     * begins log lines.
+     */
     void serve(String node, Handler handler) throws IOException {
         deadlineNanos = scheduler.nanoTime() + IDLE_TIMEOUT.toNanos();
         watch();
@@ -134,8 +140,8 @@ final class Conversation {
     }
 
     /**
-     * Replies to an offer. The reply for a copied file may wait for the next one, if its offer has arrived. So the reply for the last file never waits:
-     * the command must know from then on that the change may have been made.
+     * Replies to an offer. The reply for a copied file may wait for the next one, if its offer has arrived. So the
+     * reply for the last file never waits: the command must know from then on that the change may have been made.
      */
     void copied(boolean isCopied) throws IOException {
         send(ReplyProto.newBuilder().setCopied(isCopied).build(), isCopied && channel.hasInput());

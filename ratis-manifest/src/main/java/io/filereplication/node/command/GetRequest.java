@@ -42,7 +42,9 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
         return Conversation.DONE;
     }
 
-    /** Sends the files of one log index that the command selects. They stay pinned meanwhile, so writers need not pause. */
+    /**
+     * Sends the files of one log index that the command selects. They stay pinned meanwhile, so writers need not pause.
+     */
     DoneProto tree(TreeProto request) throws IOException, StorageException, InterruptedException, CommandFailure {
         Duration wait = Duration.ofMillis(request.getWaitMillis());
         awaitCurrent();
@@ -62,7 +64,10 @@ record GetRequest(ReplicatedGroup group, Conversation conversation) {
         }
     }
 
-    /** A copy includes the changes that other nodes have just acknowledged. Without a quorum, it rescues what this node has. */
+    /**
+     * A copy includes the changes that other nodes have just acknowledged. Without a quorum, it rescues what this node
+     * has.
+     */
     private void awaitCurrent() throws IOException, InterruptedException {
         try {
             Void unused = group.files().awaitCurrent().get(QUORUM_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);

@@ -40,7 +40,9 @@ import org.apache.ratis.thirdparty.com.google.protobuf.Message;
 /** Executes the requests of one command on one group of a node. Blocks until a request is finished. */
 record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRoot, Conversation conversation) {
 
-    /** Executes {@code request}. Sends all replies through {@code conversation}, except the last one, which is returned. */
+    /**
+     * Executes {@code request}. Sends all replies through {@code conversation}, except the last one, which is returned.
+     */
     DoneProto execute(RequestProto request) throws CommandFailure, InterruptedException {
         if (hasUnknownField(request)) {
             throw ExitCode.USAGE.because(

@@ -16,7 +16,10 @@ import java.util.Map;
 import java.util.UUID;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
-/** Answers the requests with which {@code restore} finds out what to restore. {@link ChangeRequest} then makes the change. */
+/**
+ * Answers the requests with which {@code restore} finds out what to restore. {@link ChangeRequest} then makes the
+ * change.
+ */
 record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
 
     /** Hashes this node's copy of each file, and names those that are not intact. */
@@ -51,7 +54,10 @@ record RestoreRequests(ReplicatedGroup group, Conversation conversation) {
         return Conversation.done(ExitCode.OK, Map.of("one_time_per_removal", 1L));
     }
 
-    /** A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced it. */
+    /**
+     * A version is kept only after it has lost its path here, which is some time after the log has deleted or replaced
+     * it.
+     */
     private void awaitRemovals(List<String> restored) throws IOException, InterruptedException {
         PendingRemovals removals = group.localFiles().removals(restored);
         while (!removals.isOver()) {

@@ -27,8 +27,8 @@ import java.util.stream.Collectors;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 
 /**
- * Verifies the registered files on this node's disk, one at a time. Pulls damaged and missing files again, waits for them, and
- * reports unregistered files. Removes nothing. Used once.
+ * Verifies the registered files on this node's disk, one at a time. Pulls damaged and missing files again, waits for
+ * them, and reports unregistered files. Removes nothing. Used once.
  */
 final class VerifyRequest {
     private static final int PAGE = 256;

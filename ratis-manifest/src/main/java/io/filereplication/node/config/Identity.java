@@ -59,7 +59,9 @@ final class Identity {
         }
     }
 
-    /** Java reveals a host name that does not resolve only in the message, as in "files-1: Name or service not known". */
+    /**
+     * Java reveals a host name that does not resolve only in the message, as in "files-1: Name or service not known".
+     */
     static Set<String> unresolved(UnknownHostException failure) {
         String message = String.valueOf(failure.getMessage());
         int end = message.indexOf(": ");
@@ -103,8 +105,8 @@ final class Identity {
     }
 
     /**
-     * Generates a new id after the loss of {@code lost}, and stores it durably. The rest of the old log moves to {@code
-     * lost-<id>}. The node must be closed.
+     * Generates a new id after the loss of {@code lost}, and stores it durably. The rest of the old log moves to
+     * {@code lost-<id>}. The node must be closed.
      */
     static String renew(Path log, String lost) throws CommandFailure {
         StringBuilder id = new StringBuilder(

@@ -38,7 +38,10 @@ final class KnownSettings {
 
     private KnownSettings() {}
 
-    /** Returns true if {@code key} may be a setting. Accepts every key of Ratis, because clusters run with keys that Ratis ignores. */
+    /**
+     * Returns true if {@code key} may be a setting. Accepts every key of Ratis, because clusters run with keys that
+     * Ratis ignores.
+     */
     static boolean has(String key) {
         return NodeKeys.KNOWN.contains(key) || OF_REPLICATION.containsKey(key) || key.startsWith(RATIS);
     }
@@ -53,7 +56,10 @@ final class KnownSettings {
         return OF_REPLICATION.containsKey(key);
     }
 
-    /** Returns the default of a setting of Ratis or of file replication, which shows its type. Otherwise returns an empty string. */
+    /**
+     * Returns the default of a setting of Ratis or of file replication, which shows its type. Otherwise returns an
+     * empty string.
+     */
     static Object preset(String key) {
         return OF_REPLICATION.getOrDefault(key, OF_RATIS.getOrDefault(key, ""));
     }

@@ -9,8 +9,8 @@ import java.util.Objects;
 import java.util.Set;
 
 /**
- * The table of a stand-alone node's own settings. The options of {@code fr node}, their help and the table in docs/cli.md are generated
- * from it. {@link NodeSettings} parses the values.
+ * The table of a stand-alone node's own settings. The options of {@code fr node}, their help and the table in
+ * docs/cli.md are generated from it. {@link NodeSettings} parses the values.
  */
 public final class NodeKeys {
     private static final Map<String, Row> TABLE = new LinkedHashMap<>();

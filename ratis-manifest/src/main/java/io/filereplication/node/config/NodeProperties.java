@@ -23,9 +23,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Reads raw settings: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of {@link
- * NodeKeys#PEERS} are concatenated. If any other key is repeated, the last value counts. The log names each line that may not
- * mean what its author meant.
+ * Reads raw settings: a file of Java properties in UTF-8, or a list of {@code KEY=VALUE}. Several lines of
+ * {@link NodeKeys#PEERS} are concatenated. If any other key is repeated, the last value counts. The log names each line
+ * that may not mean what its author meant.
  */
 public final class NodeProperties {
     /** The default name of the file in a node's directory. */

@@ -58,7 +58,8 @@ import org.slf4j.LoggerFactory;
  * @param socket path of the socket for commands
  * @param http address for health, readiness and metrics, or null for none
  * @param s3 the S3 endpoint, or null for none
- * @param secretTls true if the settings ask for TLS from the secret. A node that listens beyond loopback may use it without them
+ * @param secretTls true if the settings ask for TLS from the secret. A node that listens beyond loopback may use it
+ *     without them
  * @param properties settings of Ratis and of file replication
  * @param parameters contains the TLS configuration, if there is one
  */
@@ -244,7 +245,9 @@ public record NodeSettings(
         return false;
     }
 
-    /** Returns {@code peers} with {@code self}, which may have a new id, in place of the member that had its address. */
+    /**
+     * Returns {@code peers} with {@code self}, which may have a new id, in place of the member that had its address.
+     */
     private static List<RaftPeer> with(RaftPeer self, List<RaftPeer> peers) {
         if (peers.contains(self)) {
             return peers;

@@ -16,7 +16,10 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The users who may read the published files. Everything else of a node, such as its secrets, deleted files and Raft log, stays private. */
+/**
+ * The users who may read the published files. Everything else of a node, such as its secrets, deleted files and Raft
+ * log, stays private.
+ */
 public enum Readers {
     OWNER(0700, 0077, ReadAccess.UMASK),
     GROUP(0750, 0007, ReadAccess.GROUP),
@@ -52,8 +55,8 @@ public enum Readers {
     }
 
     /**
-     * Admits these users to the storage root, and to the files of a node that is built with {@code parameters}. All other bits of the
-     * root's mode stay, such as setgid and the mask of an ACL.
+     * Admits these users to the storage root, and to the files of a node that is built with {@code parameters}. All
+     * other bits of the root's mode stay, such as setgid and the mask of an ACL.
      *
      * @param privateFiles if one of them is below the root, the files keep the permissions of the umask
      */

@@ -71,8 +71,9 @@ public final class SettingText {
     }
 
     /**
-     * Returns the path that {@code text} means, below {@code base} if it is relative. Earlier builds took quotes and {@code ~} as parts
-     * of the name. If such a file or directory is in use, it stays in use, and the log has a warning.
+     * Returns the path that {@code text} means, below {@code base} if it is relative. Earlier builds took quotes and
+     * {@code ~} as parts of the name. If such a file or directory is in use, it stays in use, and the log has a
+     * warning.
      *
      * @param key the setting or the option
      */
@@ -116,7 +117,9 @@ public final class SettingText {
         return key.startsWith(SETTING) && plain.contains(" # ") ? "a comment needs a line of its own" : null;
     }
 
-    /** Returns true if there is such a file, or a directory with files. A start that failed leaves an empty directory. */
+    /**
+     * Returns true if there is such a file, or a directory with files. A start that failed leaves an empty directory.
+     */
     private static boolean isInUse(Path literal) {
         if (!Files.isDirectory(literal)) {
             return Files.exists(literal);
@@ -128,7 +131,10 @@ public final class SettingText {
         }
     }
 
-    /** Returns true if an earlier start has made a directory for the control socket. The socket itself is deleted when a node stops. */
+    /**
+     * Returns true if an earlier start has made a directory for the control socket. The socket itself is deleted when a
+     * node stops.
+     */
     private static boolean isInOwnDirectory(Path literal, Path meant) {
         Path directory = literal.getParent();
         return directory != null && !directory.equals(meant.getParent()) && Files.isDirectory(directory);

@@ -66,7 +66,10 @@ public final class ControlClient implements AutoCloseable {
         return finish(replies);
     }
 
-    /** Like {@link #run}, for a request that older builds lack. Returns null if the node rejects it, which also ends the connection. */
+    /**
+     * Like {@link #run}, for a request that older builds lack. Returns null if the node rejects it, which also ends the
+     * connection.
+     */
     public <E extends Exception> @Nullable DoneProto runIfKnown(RequestProto.Builder request, Replies<E> replies)
             throws CommandFailure, E {
         try {
@@ -95,12 +98,18 @@ public final class ControlClient implements AutoCloseable {
         send(request);
     }
 
-    /** Returns true if the next file may be offered now. While the node copies the files itself, offers need not wait for the replies. */
+    /**
+     * Returns true if the next file may be offered now. While the node copies the files itself, offers need not wait
+     * for the replies.
+     */
     public boolean mayOffer() {
         return offers.isEmpty() || (seesFiles && offeredBytes < MAX_OFFERED_BYTES);
     }
 
-    /** Offers the next file. Offers travel in two groups, so that the node copies the files of one while the command prepares the other. */
+    /**
+     * Offers the next file. Offers travel in two groups, so that the node copies the files of one while the command
+     * prepares the other.
+     */
     public void offer(OfferProto offer) throws CommandFailure {
         int bytes = Math.max(MIN_OFFER_BYTES, offer.getSerializedSize());
         offers.add(bytes);
@@ -126,8 +135,9 @@ public final class ControlClient implements AutoCloseable {
     }
 
     /**
-     * Waits while the node copies the file of the oldest offer. {@code replies} receives the progress. Returns false if the node cannot read the
-     * file: then {@link #upload} must send the bytes, and the later files must be offered again.
+     * Waits while the node copies the file of the oldest offer. {@code replies} receives the progress. Returns false if
+     * the node cannot read the file: then {@link #upload} must send the bytes, and the later files must be offered
+     * again.
      */
     public boolean awaitCopied(Replies<RuntimeException> replies) throws CommandFailure {
         sendOffersFrom(offeredBytes);
@@ -150,7 +160,10 @@ public final class ControlClient implements AutoCloseable {
         send(UploadProto.newBuilder().setData(data).setLast(last).build());
     }
 
-    /** Replies to a page of {@code get_tree} with one byte for each entry. An empty reply only keeps the connection open. */
+    /**
+     * Replies to a page of {@code get_tree} with one byte for each entry. An empty reply only keeps the connection
+     * open.
+     */
     public void select(ByteString wanted) throws CommandFailure {
         send(UploadProto.newBuilder().setData(wanted).build());
     }

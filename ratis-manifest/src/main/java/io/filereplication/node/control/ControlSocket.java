@@ -49,8 +49,8 @@ public final class ControlSocket {
     }
 
     /**
-     * Like {@link #listen}, for a node whose socket was deleted. If there is any file at {@code path}, even a dead socket, this method
-     * fails and leaves the file alone, because another node may have made it in the meantime.
+     * Like {@link #listen}, for a node whose socket was deleted. If there is any file at {@code path}, even a dead
+     * socket, this method fails and leaves the file alone, because another node may have made it in the meantime.
      */
     public static ServerSocketChannel listenAgain(Path path) throws CommandFailure {
         return listen(path, false);
@@ -91,7 +91,10 @@ public final class ControlSocket {
         }
     }
 
-    /** Removes the socket of a node that was killed. Deletes only a socket, so that a mistyped path cannot delete other files. */
+    /**
+     * Removes the socket of a node that was killed. Deletes only a socket, so that a mistyped path cannot delete other
+     * files.
+     */
     private static void removeStale(Path absolute, UnixDomainSocketAddress address) throws IOException, CommandFailure {
         try (SocketChannel probe = SocketChannel.open(StandardProtocolFamily.UNIX)) {
             probe.connect(address);
@@ -109,8 +112,9 @@ public final class ControlSocket {
     }
 
     /**
-     * Returns the user of this process, who has just made the socket at {@code path}. Java cannot tell the id of this user, so this method
-     * reads the owner of the socket. It fails if a member of the directory's group may have replaced the socket.
+     * Returns the user of this process, who has just made the socket at {@code path}. Java cannot tell the id of this
+     * user, so this method reads the owner of the socket. It fails if a member of the directory's group may have
+     * replaced the socket.
      */
     public static UserPrincipal owner(Path path) throws IOException, CommandFailure {
         UserPrincipal owner = Files.getOwner(path, LinkOption.NOFOLLOW_LINKS);
@@ -132,7 +136,10 @@ public final class ControlSocket {
         return owner;
     }
 
-    /** Only root and the owner may listen in a directory that a group can write to, so that no member of the group passes for the node. */
+    /**
+     * Only root and the owner may listen in a directory that a group can write to, so that no member of the group
+     * passes for the node.
+     */
     private static boolean mayBeIntruder(UserPrincipal user, PosixFileAttributes directory) {
         return directory.permissions().contains(GROUP_WRITE)
                 && !isSelfOrRoot(user, directory.owner().getName());
@@ -154,7 +161,10 @@ public final class ControlSocket {
         return user.getName().equals(self) || user.getName().equals(ROOT);
     }
 
-    /** Connects to the node that listens at {@code path}. {@code settings} is the file that has named the path, or else the path itself. */
+    /**
+     * Connects to the node that listens at {@code path}. {@code settings} is the file that has named the path, or else
+     * the path itself.
+     */
     static MessageChannel connect(Path path, Path settings) throws CommandFailure {
         Path absolute = path.toAbsolutePath().normalize();
         SocketChannel channel = null;
@@ -183,7 +193,8 @@ public final class ControlSocket {
 
     /**
      * Rejects a socket of another user, who would receive the files and could send forged replies. Root may connect to
-     * every user's node, and a user without a name cannot compare names, so these two rely on the owners of the directories.
+     * every user's node, and a user without a name cannot compare names, so these two rely on the owners of the
+     * directories.
      */
     static void requireKnown(Path absolute, Path settings, UserPrincipal listens, String self)
             throws IOException, CommandFailure {

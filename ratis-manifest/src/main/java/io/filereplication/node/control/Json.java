@@ -8,7 +8,10 @@ import org.apache.ratis.thirdparty.com.google.gson.GsonBuilder;
 import org.apache.ratis.thirdparty.com.google.gson.JsonSerializer;
 import org.jspecify.annotations.Nullable;
 
-/** A JSON object whose fields keep their order. A value is a string, a number, a boolean, null, a list, a map or another such object. */
+/**
+ * A JSON object whose fields keep their order. A value is a string, a number, a boolean, null, a list, a map or another
+ * such object.
+ */
 public final class Json {
     private static final Gson GSON = new GsonBuilder()
             .disableHtmlEscaping()

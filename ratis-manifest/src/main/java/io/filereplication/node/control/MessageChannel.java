@@ -39,7 +39,10 @@ public final class MessageChannel implements AutoCloseable {
         this.channel = channel;
     }
 
-    /** Exchanges greetings. Both ends send the same five bytes, the last of which is the version, and reject any other greeting. */
+    /**
+     * Exchanges greetings. Both ends send the same five bytes, the last of which is the version, and reject any other
+     * greeting.
+     */
     public void greet() throws IOException {
         IOException failure = null;
         try {
@@ -72,7 +75,10 @@ public final class MessageChannel implements AutoCloseable {
         flush();
     }
 
-    /** Sends {@code message} with the next ones, which saves a thread switch at both ends. Call {@link #flush} before waiting for its effect. */
+    /**
+     * Sends {@code message} with the next ones, which saves a thread switch at both ends. Call {@link #flush} before
+     * waiting for its effect.
+     */
     public void queue(MessageLite message) throws IOException {
         byte[] bytes = message.toByteArray();
         if (bytes.length > MAX_MESSAGE_BYTES) {

@@ -11,8 +11,8 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A file that a command offers to a node, so that the node reads the file itself. The node may find another file at the same path,
- * for example in a container. So the offer also says which file the command found.
+ * A file that a command offers to a node, so that the node reads the file itself. The node may find another file at the
+ * same path, for example in a container. So the offer also says which file the command found.
  *
  * <pre>
  *   path      /home/ann/report.parquet

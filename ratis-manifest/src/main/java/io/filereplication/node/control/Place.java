@@ -7,8 +7,9 @@ import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 
 /**
- * Identifies the place to which a path leads in this process. A node in a container, or with systemd's {@code PrivateTmp}, may find another
- * directory at the same path. A path that does not exist yet is identified by its nearest ancestor that does.
+ * Identifies the place to which a path leads in this process. A node in a container, or with systemd's
+ * {@code PrivateTmp}, may find another directory at the same path. A path that does not exist yet is identified by its
+ * nearest ancestor that does.
  *
  * <pre>
  *   path      /tmp                     for /tmp/backups, which does not exist
@@ -29,7 +30,9 @@ public final class Place {
                 .build();
     }
 
-    /** Returns true if this process finds the same directory or file as the process that has described {@code place}. */
+    /**
+     * Returns true if this process finds the same directory or file as the process that has described {@code place}.
+     */
     public static boolean isSameHere(PlaceProto place) {
         return identity(Path.of(place.getPath())).equals(place.getIdentity());
     }

@@ -11,9 +11,10 @@ import java.util.Random;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A path to a socket that fits into a socket's address. Java cannot change its working directory, so a long path may need a symbolic
- * {@code link} to its directory, such as {@code /tmp/fr-3k9x0c1m7q2ab}. Each process makes its own link, and deletes it right after the bind or
- * connect. So a node and a command need not share a temporary directory, and a killed node leaves no link.
+ * A path to a socket that fits into a socket's address. Java cannot change its working directory, so a long path may
+ * need a symbolic {@code link} to its directory, such as {@code /tmp/fr-3k9x0c1m7q2ab}. Each process makes its own
+ * link, and deletes it right after the bind or connect. So a node and a command need not share a temporary directory,
+ * and a killed node leaves no link.
  */
 record ShortPath(UnixDomainSocketAddress address, @Nullable Path link) implements AutoCloseable {
     private static final int MACOS_BYTES = 102;

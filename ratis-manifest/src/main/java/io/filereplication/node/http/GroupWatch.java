@@ -72,7 +72,10 @@ final class GroupWatch {
             Map<NodeId, Duration> sinceAnswer,
             @Nullable Map<NodeId, Map<NodeId, Long>> rates) {}
 
-    /** The state of the group, at most a second old. Completes within {@link #TIMEOUT}, or a second later if the node is closing. */
+    /**
+     * The state of the group, at most a second old. Completes within {@link #TIMEOUT}, or a second later if the node is
+     * closing.
+     */
     CompletableFuture<Sample> sample() {
         CompletableFuture<Sample> pending = new CompletableFuture<>();
         synchronized (this) {

@@ -60,15 +60,16 @@ import org.slf4j.LoggerFactory;
  *   <li>{@code GET /metrics}: the text format of Prometheus.
  * </ul>
  *
- * <p>Health and readiness are JSON: {@code {"ok":false,"reasons":["..."]}}. There is no authentication and no encryption.
- * Anybody who can reach the address sees numbers and the names of peers and of the group, but no names of files and no file content. So let
- * it listen on loopback, or in a network where everybody may see these.
+ * <p>Health and readiness are JSON: {@code {"ok":false,"reasons":["..."]}}. There is no authentication and no
+ * encryption. Anybody who can reach the address sees numbers and the names of peers and of the group, but no names of
+ * files and no file content. So let it listen on loopback, or in a network where everybody may see these.
  *
- * <p>There is no authentication of our own, because every scraper would have to support it. The server is Ratis's Netty, because the limits
- * of the JDK's server are system properties of the whole JVM.
+ * <p>There is no authentication of our own, because every scraper would have to support it. The server is Ratis's
+ * Netty, because the limits of the JDK's server are system properties of the whole JVM.
  *
- * <p><b>Limits:</b> at most {@value #CONNECTIONS} connections are open. A further one closes the oldest, so idle or slow clients cannot keep a probe out.
- * Each connection gets one response, and is closed after {@value #SECONDS} s at the latest. These limits apply to each endpoint separately.
+ * <p><b>Limits:</b> at most {@value #CONNECTIONS} connections are open. A further one closes the oldest, so idle or
+ * slow clients cannot keep a probe out. Each connection gets one response, and is closed after {@value #SECONDS} s at
+ * the latest. These limits apply to each endpoint separately.
  *
  * <p>Thread-safe.
  */

@@ -6,7 +6,8 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 
 /**
- * The jar's copy of docs/runbook.md and docs/operations.md, so that they are available offline. The build renders its HTML.
+ * The jar's copy of docs/runbook.md and docs/operations.md, so that they are available offline. The build renders its
+ * HTML.
  */
 record Runbook(String html) {
 

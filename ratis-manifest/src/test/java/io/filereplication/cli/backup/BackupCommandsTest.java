@@ -24,7 +24,10 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs {@code backup} and {@code restore} against a cluster of one member. Each test has its own directory in the cluster. */
+/**
+ * Runs {@code backup} and {@code restore} against a cluster of one member. Each test has its own directory in the
+ * cluster.
+ */
 class BackupCommandsTest {
     @TempDir
     static Path home;

@@ -43,7 +43,10 @@ class CommitTest {
 
     private volatile long maxOpen;
 
-    /** Runs {@code put} for {@code sources} against a node that copies offered files if {@code seesFiles}. Returns the uploads. */
+    /**
+     * Runs {@code put} for {@code sources} against a node that copies offered files if {@code seesFiles}. Returns the
+     * uploads.
+     */
     private List<UploadProto> put(boolean seesFiles, String... sources) throws Exception {
         Path socket = directory.resolve("socket");
         PrintStream nowhere = new PrintStream(OutputStream.nullOutputStream(), true, StandardCharsets.UTF_8);
@@ -204,7 +207,10 @@ class CommitTest {
         }
     }
 
-    /** Cuts the source when its first bytes arrive. The command cannot have read the whole source then, because the socket is full. */
+    /**
+     * Cuts the source when its first bytes arrive. The command cannot have read the whole source then, because the
+     * socket is full.
+     */
     private static boolean cutAndRead(ServerSocketChannel server, Path source) {
         rejectLoss(server);
         try (MessageChannel command = new MessageChannel(server.accept())) {

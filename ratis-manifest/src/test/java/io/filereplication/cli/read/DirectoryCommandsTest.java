@@ -37,7 +37,10 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** {@code mv}, {@code cp}, {@code rm -r}, {@code get -r} and {@code du} on a cluster of one member. Each file contains its first path. */
+/**
+ * {@code mv}, {@code cp}, {@code rm -r}, {@code get -r} and {@code du} on a cluster of one member. Each file contains
+ * its first path.
+ */
 class DirectoryCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -241,7 +244,10 @@ class DirectoryCommandsTest {
                 .hasSize(1);
     }
 
-    /** Long paths and attributes fill a change with few files. A directory in the way of the last file interrupts the move. */
+    /**
+     * Long paths and attributes fill a change with few files. A directory in the way of the last file interrupts the
+     * move.
+     */
     @Test
     @Tag("slow")
     void neitherDirectoryOfAHalfDoneMoveHasItsMarker() throws IOException {

@@ -122,7 +122,9 @@ class LinkedViewsTest {
         assertThat(present()).containsExactly(second);
     }
 
-    /** The budget is 160 inodes and 2.5 MiB. Each view uses an eighth of one of them, and the files change each minute. */
+    /**
+     * The budget is 160 inodes and 2.5 MiB. Each view uses an eighth of one of them, and the files change each minute.
+     */
     @ParameterizedTest
     @CsvSource({"18, 1", "0, 320000"})
     void nearTheBudgetViewsAreMadeLessOftenButRegularly(int directories, int bytes) throws Exception {
