@@ -144,7 +144,10 @@ public final class HoldRouter {
         }
 
         /**
-         * A direct fetch should take twice as long as a hop. An estimate above three times is outdated, and is lowered.
+         * Records a relayed fetch that finished in time, and halves the relay's penalty. A direct fetch should take
+         * twice as long per byte as one transfer between members, {@code hopNanosPerByte}. If
+         * {@link #directNanosPerByte} is more than three times that value, it is outdated, and is lowered by a quarter
+         * of the excess.
          */
         void onRelayedInTime(double hopNanosPerByte) {
             penalty /= 2;

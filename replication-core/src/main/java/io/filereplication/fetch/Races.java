@@ -49,8 +49,9 @@ public final class Races {
      */
     private static final int FAR_PROBE_INTERVAL = 8;
     /**
-     * The number of reviews between races against a rival at another site, unless the source slows down. Such a rival
-     * is usually ahead, and the race uses the limited bandwidth between the sites.
+     * If the nearest alternative source is at another site, its speed is tested only once in this many periodic checks,
+     * or sooner if the current source slows down. It usually has more of the file, so it would otherwise be tested
+     * often, and each test uses the limited bandwidth between the sites.
      */
     private static final int OTHER_SITE_REVIEWS = 8;
     /**

@@ -338,8 +338,8 @@ public final class WriteQuorum {
     }
 
     /**
-     * Replicates files on which no write depends, and returns their {@link Need#held}. {@link #check} does not report
-     * their delays.
+     * Asks the voters to hold files that no put needs in order to succeed. The result completes when enough voters hold
+     * each file; see {@link Need#held}. If that takes long, {@link #check} does not report it as a stalled put.
      */
     public CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere) {
         Need need = new Need(copies, files.size() > Protocol.MAX_HELD_FILES, false);

@@ -313,11 +313,12 @@ final class Pulls {
     }
 
     /**
-     * Queues a pull for a hold request. If a pull of the same registered content is waiting, it is reused, because the
-     * put may supply the only intact copy. If such a pull is running, the requester must repeat its request.
+     * Queues a pull of a file that another member has asked this node to hold. If a pull of the same path and content
+     * is waiting to fetch, that pull takes on the request, because the requester may have the only intact copy. If a
+     * pull already serves a request for this file, its hold is returned.
      *
-     * @return the hold, which has ended already if pulling is stopped or its line is full; null if a pull without a
-     *     hold is running
+     * @return the hold; a new one has already ended if pulling is stopped or the queue is full. Null if an ordinary
+     *     pull is fetching the file now, in which case the requester must ask again
      */
     @Nullable
     Hold hold(FileEntry entry) {

@@ -60,8 +60,9 @@ public interface LocalFiles extends PullStore, PutStore, ViewStore, AutoCloseabl
     record Journaled(UUID history, long index) {}
 
     /**
-     * Returns the files of the former history that the distrusted manifest has replaced with different content, in path
-     * order. There are none while {@link #distrust} returns null. From memory.
+     * Returns the files that this node had before it stopped trusting the manifest, and that have since lost their
+     * path, where the manifest now lists different content. The list is sorted by path, and is empty while
+     * {@link #distrust} returns null. Does no I/O.
      */
     List<DeletedFile> displaced();
 

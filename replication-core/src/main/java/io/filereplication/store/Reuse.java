@@ -85,7 +85,10 @@ final class Reuse {
     private final ContentInspector contents;
     /** Serializes {@link #claim}, so that two kept files cannot both take over the same inode. */
     private final Lock claiming;
-    /** The names in {@code kept/} of the recipes that this node holds, by their path. Guarded by itself. */
+    /**
+     * Maps the path of each {@link Recipe} that this node holds to its name in {@code kept/}. A recipe is a small file
+     * that lists the parts of a concatenated file. Synchronize on this map to access it.
+     */
     private final Map<FilePath, String> recipes = new LinkedHashMap<>();
 
     /** The inodes of kept files that an earlier process may have linked from a path that the journal does not know. */

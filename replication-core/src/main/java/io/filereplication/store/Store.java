@@ -100,8 +100,9 @@ public final class Store implements LocalFiles {
     private final long startMillis;
     private final AtomicBoolean isLossRecordScheduled = new AtomicBoolean();
     /**
-     * The names of the files that were published while the manifest was distrusted. They belong to the new history even
-     * if their bytes are older, so {@link #displaced} omits them.
+     * The names in {@code kept/} of the files that were published while {@link #distrust} was not null. These files
+     * came from the current manifest, even if their bytes were on this disk earlier. So {@link #displaced}, which lists
+     * files of the previous Raft log, omits them.
      */
     private final Set<String> publishedWhileDistrusted = ConcurrentHashMap.newKeySet();
 

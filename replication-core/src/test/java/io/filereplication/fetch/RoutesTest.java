@@ -205,7 +205,7 @@ final class RoutesTest {
     }
 
     @Test
-    void aSourceAtAnotherSiteIsRarelySpeedTestedUnlessTheRelaySlowsDown() {
+    void anAlternativeSourceAtAnotherSiteIsRarelySpeedTestedUnlessTheCurrentSourceSlowsDown() {
         routes.chain().arrange(Map.of("n1", "a", "n2", "a", "n3", "a", "n4", "b", "n5", "b"), any -> true);
         Leg leg = begin(file, id("n4"), 0, 0);
         List<Integer> races = new ArrayList<>();

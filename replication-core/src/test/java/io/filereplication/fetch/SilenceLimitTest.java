@@ -22,7 +22,7 @@ final class SilenceLimitTest {
     }
 
     @Test
-    void aLongWaitStopsRaisingTheTimeoutAfterThirtySeconds() {
+    void aTimeoutRaisedByASlowChunkReturnsToItsMinimumAfterThirtySeconds() {
         limit.waited(4 * SECOND, 0);
         assertThat(limit.nanos(30 * SECOND)).isEqualTo(3 * SECOND);
         limit.waited(2 * SECOND, 30 * SECOND);

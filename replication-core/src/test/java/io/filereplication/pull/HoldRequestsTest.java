@@ -125,7 +125,7 @@ class HoldRequestsTest {
     }
 
     @Test
-    void aRequestThatWaitsForALargeFileReportsAFailedFetchAsStartedAndASuccessfulOneAsHeld() {
+    void aBlockingHoldRequestForALargeFileAnswersFetchingIfTheFetchFailsAndHeldIfItSucceeds() {
         List<FileToHold> large = List.of(file(LARGE));
         assertThat(node.puller.hold(A, large, true)).containsExactly(HoldAnswer.fetching(0));
 

@@ -76,7 +76,7 @@ final class CollectorTest {
      * the previous process's promises last.
      */
     @Test
-    void deletesNothingBeforeTheWriterSessionIsOpenEvenIfAnOperatorAcceptsTheManifest() throws Exception {
+    void aRestartedStoreDeletesNoKeptFileUntilItsWriterSessionOpensEvenIfTheManifestIsTrusted() throws Exception {
         publishDeleteAndExpire();
         store.close();
         disk = disk.kill();
