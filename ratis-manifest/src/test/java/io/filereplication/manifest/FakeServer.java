@@ -3,8 +3,6 @@ package io.filereplication.manifest;
 import java.lang.reflect.Proxy;
 import java.util.function.Function;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.proto.RaftProtos.LogEntryProto;
-import org.apache.ratis.proto.RaftProtos.StateMachineLogEntryProto;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
@@ -17,8 +15,8 @@ final class FakeServer {
 
     private FakeServer() {}
 
-    /** A server whose group has committed its log up to {@code index}. */
-    static RaftServer committedUpTo(long index) {
+    /** A server whose group has no committed entry that waits to be applied. */
+    static RaftServer idle() {
         RaftProperties settings = new RaftProperties();
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(settings, true);
         RaftServerConfigKeys.Snapshot.setAutoTriggerThreshold(settings, SNAPSHOT_ENTRIES);
@@ -27,18 +25,14 @@ final class FakeServer {
         return fake(RaftServer.class, method -> switch (method) {
             case "getId" -> RaftPeerId.valueOf("n1");
             case "getProperties" -> settings;
-            case "getDivision" -> fake(RaftServer.Division.class, ofDivision -> logUpTo(index));
+            case "getDivision" -> fake(RaftServer.Division.class, ofDivision -> emptyLog());
             default -> throw new UnsupportedOperationException(method);
         });
     }
 
-    private static RaftLog logUpTo(long index) {
+    private static RaftLog emptyLog() {
         return fake(RaftLog.class, method -> switch (method) {
-            case "getLastCommittedIndex" -> index;
-            case "get" ->
-                LogEntryProto.newBuilder()
-                        .setStateMachineLogEntry(StateMachineLogEntryProto.getDefaultInstance())
-                        .build();
+            case "getLastCommittedIndex" -> RaftLog.INVALID_LOG_INDEX;
             default -> throw new UnsupportedOperationException(method);
         });
     }

@@ -39,7 +39,7 @@ final class RequestedSnapshotTest {
     Path directory;
 
     @Test
-    void aFirstSnapshotOnASlowDiskIsReportedWhenItIsWritten() throws Exception {
+    void aFirstSnapshotOnASlowDiskDoesNotHoldUpApplyAndIsReportedWhenItIsWritten() throws Exception {
         AtomicBoolean isDiskSlow = new AtomicBoolean();
         CompletableFuture<Void> syncStarted = new CompletableFuture<>();
         CompletableFuture<Void> syncEnded = new CompletableFuture<>();

@@ -15,9 +15,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
@@ -41,7 +39,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** The state machine and its snapshots on a real disk, without a server: start, snapshot, install, damage. */
 class SnapshotFilesTest {
     private static final GroupId GROUP = ManifestFixture.GROUP;
-    private static final RaftServer SERVER = FakeServer.committedUpTo(-1);
+    private static final RaftServer SERVER = FakeServer.idle();
 
     @TempDir
     Path directory;
@@ -267,42 +265,6 @@ class SnapshotFilesTest {
             assertThat(machine.takeSnapshot()).isEqualTo(index);
             assertThat(machine.getLatestSnapshot().getIndex()).isEqualTo(index);
             assertThat(machine.takeSnapshot()).isEqualTo(index);
-        }
-    }
-
-    /**
-     * On a slow disk the request fails after a moment, so that log entries do not wait. The snapshot is still written.
-     */
-    @Test
-    void anOperatorsRequestDoesNotHoldUpApply() throws Exception {
-        CountDownLatch goOn = new CountDownLatch(1);
-        AtomicBoolean isSlow = new AtomicBoolean();
-        RaftServer busy = FakeServer.committedUpTo(Long.MAX_VALUE);
-        ManifestStateMachine machine =
-                new ManifestStateMachine(new Manifest(GROUP), StateMachineObserver.NONE, path -> {
-                    if (isSlow.get()) {
-                        awaitUninterruptibly(goOn);
-                    }
-                });
-        opened.add(machine);
-        machine.initialize(busy, RaftGroupId.valueOf(GROUP.value()), storage);
-        new ManifestFixture(machine.manifest()).apply(put("file", "x"));
-        machine.notifyTermIndexUpdated(1, 1);
-
-        isSlow.set(true);
-        assertThatThrownBy(machine::takeSnapshot)
-                .isInstanceOf(IOException.class)
-                .hasMessageContaining("Try again");
-        goOn.countDown();
-        await().atMost(30, TimeUnit.SECONDS).until(() -> machine.snapshotIndex() == 1);
-        assertThat(machine.takeSnapshot()).isEqualTo(1);
-    }
-
-    private static void awaitUninterruptibly(CountDownLatch latch) {
-        try {
-            latch.await();
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
         }
     }
 

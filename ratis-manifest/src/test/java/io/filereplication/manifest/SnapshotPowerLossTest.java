@@ -102,7 +102,7 @@ class SnapshotPowerLossTest {
         ManifestStateMachine machine =
                 new ManifestStateMachine(new Manifest(ManifestFixture.GROUP), StateMachineObserver.NONE, disk);
         opened.add(machine);
-        machine.initialize(FakeServer.committedUpTo(-1), RaftGroupId.valueOf(ManifestFixture.GROUP.value()), storage);
+        machine.initialize(FakeServer.idle(), RaftGroupId.valueOf(ManifestFixture.GROUP.value()), storage);
         return machine;
     }
 
