@@ -170,10 +170,14 @@ public final class HoldRouter {
         }
     }
 
-    /** Returns true if recent fetches show that {@code origin} sends this many bytes within a second. */
+    /**
+     * Returns true if recent fetches show that {@code origin} sends this many bytes within a second. The limit doubles
+     * after the relay was late, because the bytes would otherwise be fetched as a batch, which waits for that relay.
+     */
     public synchronized boolean arrivesQuickly(NodeId origin, long bytes) {
-        double nanosPerByte = histories.of(origin).directNanosPerByte;
-        return nanosPerByte > 0 && bytes * nanosPerByte < SLOW_FETCH_NANOS;
+        History history = histories.of(origin);
+        long limitNanos = history.penalty > 0 ? 2 * SLOW_FETCH_NANOS : SLOW_FETCH_NANOS;
+        return history.directNanosPerByte > 0 && bytes * history.directNanosPerByte < limitNanos;
     }
 
     /** Chooses the route of small files of one origin. Returns null if they are too small for any member to relay. */

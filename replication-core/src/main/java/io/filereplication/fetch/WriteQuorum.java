@@ -338,7 +338,7 @@ public final class WriteQuorum {
     }
 
     /**
-     * Asks the voters to hold files that no put needs in order to succeed. The result completes when enough voters hold
+     * Asks the voters to hold files that no put needs in order to succeed. The result completes when a quorum holds
      * each file; see {@link Need#held}. If that takes long, {@link #check} does not report it as a stalled put.
      */
     public CompletableFuture<Long> hold(List<FileToHold> files, int copies, boolean isHere) {

@@ -97,6 +97,15 @@ final class HoldRouterTest {
         assertThat(countRelayed(10, 80, 80)).isEqualTo(9);
     }
 
+    @Test
+    void afterAnOverdueRelayAFetchOfUpToTwoSecondsCountsAsQuick() {
+        countRelayed(1, 300, 0);
+        nextRoute().onOverdue();
+
+        assertThat(router.arrivesQuickly(ORIGIN, 6L * SIZE)).isTrue();
+        assertThat(router.arrivesQuickly(ORIGIN, 7L * SIZE)).isFalse();
+    }
+
     @ParameterizedTest
     @CsvSource({"2, 200", "100, 400", "500, 900", "2000, 1000"})
     void theTimeoutOfARelayDependsOnTheDurationOfADirectFetch(int directMillis, int timeoutMillis) {
