@@ -39,6 +39,8 @@ final class LocalFileChange extends ChangeDraft {
     private static final int COPY_BYTES = 256 << 10;
     private static final int MAX_OPEN_FILES = 32;
     private static final int MIN_COPY_BYTES = 8 * 1024;
+    /** A larger file is sent only after it was copied, because forwarding it is slower on a fast network. */
+    private static final long MAX_FORWARDED_FILE_BYTES = 64L << 20;
 
     private static final Duration RECIPE_TIMEOUT = Duration.ofSeconds(5);
 
@@ -72,7 +74,10 @@ final class LocalFileChange extends ChangeDraft {
             throws IOException, StorageException {
         requireNew(path);
         beforeNextFile();
-        try (PutFile file = beginPut(path, source.sizeHint(), attributes)) {
+        try (PutFile file = beginPut(path, source.sizeHint())) {
+            if (source.sizeHint() <= MAX_FORWARDED_FILE_BYTES) {
+                forwardIfLarge(file, path, source.sizeHint(), attributes);
+            }
             // On the heap, because only a collection would free a direct buffer. A short stream needs no large one.
             ByteBuffer buffer = ByteBuffer.allocate(MIN_COPY_BYTES);
             long copied = 0;
@@ -95,7 +100,8 @@ final class LocalFileChange extends ChangeDraft {
 
     @Override
     protected NewFile beginFile(FilePath path, long sizeHint) throws StorageException {
-        PutFile file = beginPut(path, Math.max(0, sizeHint), Attributes.NONE);
+        PutFile file = beginPut(path, Math.max(0, sizeHint));
+        forwardIfLarge(file, path, sizeHint, Attributes.NONE);
         return new NewFile() {
             @Override
             public void write(ByteBuffer bytes) throws StorageException {
@@ -117,14 +123,16 @@ final class LocalFileChange extends ChangeDraft {
         };
     }
 
-    /** Creates the file of a put. If it may be large, the voters prefetch it while it is written. */
-    private PutFile beginPut(FilePath path, long sizeHint, Attributes knownAttributes) throws StorageException {
+    /** Lets the voters prefetch the file while it is written, unless it is known to be small. */
+    private void forwardIfLarge(PutFile file, FilePath path, long sizeHint, Attributes knownAttributes) {
+        if (sizeHint <= 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
+            node.forwarder().forward(file, path, knownAttributes, commit::isReleased);
+        }
+    }
+
+    private PutFile beginPut(FilePath path, long sizeHint) throws StorageException {
         try {
-            PutFile file = node.files().beginPut(path, sizeHint);
-            if (sizeHint == 0 || sizeHint > PrefixDigests.CHUNK_BYTES) {
-                node.forwarder().forward(file, path, knownAttributes, commit::isReleased);
-            }
-            return file;
+            return node.files().beginPut(path, sizeHint);
         } catch (StorageException e) {
             throw node.health().diskFailed(e);
         }
