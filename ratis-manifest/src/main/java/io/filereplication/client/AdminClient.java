@@ -1,61 +1,137 @@
 package io.filereplication.client;
 
+import io.filereplication.client.MemberConnections.AdminCall;
 import io.filereplication.log.Reasons;
+import io.filereplication.time.Timeouts;
 import java.io.IOException;
 import java.net.Socket;
 import java.util.Collection;
 import java.util.List;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
-import org.apache.ratis.client.api.GroupManagementApi;
+import org.apache.ratis.client.impl.ClientProtoUtils;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcUtil;
+import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
+import org.apache.ratis.proto.RaftProtos.GroupListReplyProto;
+import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
+import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupInfoReply;
+import org.apache.ratis.protocol.GroupInfoRequest;
+import org.apache.ratis.protocol.GroupListReply;
+import org.apache.ratis.protocol.GroupListRequest;
+import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.retry.RetryPolicies;
-import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
+import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.NetUtils;
+import org.apache.ratis.util.ProtoUtils;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
-/** Sends Ratis's administrative requests to other servers, without retries. Keeps no connection. Thread-safe. */
+/**
+ * Sends Ratis's administrative requests to other servers, without retries. All groups of a server share its
+ * {@link MemberConnections} and one {@link RequestBudget}. Thread-safe.
+ */
 public final class AdminClient {
     /** If a request to change the members times out, the leader continues, and the next request finds it done. */
     private static final TimeDuration REQUEST_TIMEOUT = TimeDuration.valueOf(3, TimeUnit.SECONDS);
+    /** Ratis uses the call id only for writes. Without one, equal requests have equal messages. */
+    private static final long NO_CALL_ID = 0;
 
     private final RaftProperties ofServer;
     private final Parameters parameters;
+    private final MemberConnections connections;
+    private final RequestBudget budget = new RequestBudget(Timeouts.after(RequestBudget.MIN_INTERVAL));
+    private final ClientId id = ClientId.randomId();
+    /** Lets all groups share the requests for a server's list. */
+    private final RaftGroupId noGroup = RaftGroupId.randomId();
 
-    public AdminClient(RaftProperties ofServer, Parameters parameters) {
+    public AdminClient(RaftProperties ofServer, Parameters parameters, MemberConnections connections) {
         this.ofServer = ofServer;
         this.parameters = parameters;
+        this.connections = connections;
     }
 
     /** Requests the state of a group on one server, which need not be a member. Blocks. */
-    public GroupInfoReply info(RaftGroupId id, RaftPeer server) throws IOException {
-        // A new client each time: it resolves the name again, and its pauses do not grow after failures.
-        try (RaftClient raftClient = connect(id, List.of(server), null)) {
-            GroupManagementApi groups = raftClient.getGroupManagementApi(server.getId());
-            // The server would log a stack trace for each request about a group that it lacks.
-            if (!groups.list().getGroupIds().contains(id)) {
-                throw new GroupMismatchException(server.getId() + " does not serve " + id);
-            }
-            return groups.info(id);
-        } catch (StatusRuntimeException e) {
-            // Ratis 3.3.0 translates the failures of all other requests to a server, but not of this one.
-            throw GrpcUtil.unwrapException(e);
+    public GroupInfoReply info(RaftGroupId group, RaftPeer server) throws IOException {
+        // The server would log a stack trace for each request about a group that it lacks.
+        if (!list(server).contains(group)) {
+            throw new GroupMismatchException(server.getId() + " does not serve " + group);
+        }
+        return ClientProtoUtils.toGroupInfoReply(rawInfo(group, server));
+    }
+
+    /** Like {@link #info}, but sends one request, also if the server lacks the group. Blocks. */
+    public GroupInfoReplyProto rawInfo(RaftGroupId group, RaftPeer server) throws IOException {
+        GroupInfoRequest request = new GroupInfoRequest(id, server.getId(), group, NO_CALL_ID);
+        return send(
+                server,
+                new AdminCall<>(
+                        AdminProtocolServiceGrpc.getGroupInfoMethod(),
+                        ClientProtoUtils.toGroupInfoRequestProto(request),
+                        request,
+                        reply -> ClientProtoUtils.toGroupInfoReplyProto((GroupInfoReply) reply)));
+    }
+
+    /** Requests the groups that a server serves. Blocks. */
+    public List<RaftGroupId> list(RaftPeer server) throws IOException {
+        return list(noGroup, server);
+    }
+
+    /** Like {@link #list(RaftPeer)}. Ratis ignores {@code requestGroup}, but the plugin's interceptors read it. */
+    public List<RaftGroupId> list(RaftGroupId requestGroup, RaftPeer server) throws IOException {
+        GroupListRequest request = new GroupListRequest(id, server.getId(), requestGroup, NO_CALL_ID);
+        GroupListReplyProto list = send(
+                server,
+                new AdminCall<>(
+                        AdminProtocolServiceGrpc.getGroupListMethod(),
+                        ClientProtoUtils.toGroupListRequestProto(request),
+                        request,
+                        reply -> ClientProtoUtils.toGroupListReplyProto((GroupListReply) reply)));
+        return list.getGroupIdList().stream().map(ProtoUtils::toRaftGroupId).toList();
+    }
+
+    /** Sends one request to make {@code voters} the members of a group, and throws if it is rejected. Blocks. */
+    public void setConfiguration(RaftGroupId group, RaftPeer server, List<RaftPeer> voters) throws IOException {
+        SetConfigurationRequest request = new SetConfigurationRequest(id, server.getId(), group, NO_CALL_ID, voters);
+        RaftClientReply reply = ClientProtoUtils.toRaftClientReply(send(
+                server,
+                new AdminCall<>(
+                        AdminProtocolServiceGrpc.getSetConfigurationMethod(),
+                        ClientProtoUtils.toSetConfigurationRequestProto(request),
+                        request,
+                        ClientProtoUtils::toRaftClientReplyProto)));
+        if (!reply.isSuccess()) {
+            throw new IOException(server.getId() + " has rejected the members of " + group, reply.getException());
         }
     }
 
-    /** Creates a client that does not retry. */
+    private <Q, R> R send(RaftPeer server, AdminCall<Q, R> call) throws IOException {
+        try {
+            return budget.send(
+                            connections.adminKey(server),
+                            call.message(),
+                            () -> connections.send(server, call, REQUEST_TIMEOUT))
+                    .get();
+        } catch (ExecutionException e) {
+            throw IOUtils.toIOException(e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw IOUtils.toInterruptedIOException("A request to " + server.getId() + " was interrupted", e);
+        }
+    }
+
+    /** Creates a client with connections of its own, for a change of members. It does not retry. */
     public RaftClient connect(RaftGroupId group, Collection<RaftPeer> servers, @Nullable RaftPeerId leader) {
         return new ServiceAddresses(properties())
                 .newClient(parameters)

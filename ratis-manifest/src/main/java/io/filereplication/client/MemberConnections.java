@@ -6,7 +6,11 @@ import io.filereplication.time.Ticker;
 import io.filereplication.time.Timeouts;
 import io.filereplication.tls.TlsProbe;
 import io.filereplication.workaround.ClientChannel;
+import io.filereplication.workaround.ClientChannel.Service;
+import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.SocketAddress;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Map;
@@ -16,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.client.RaftClientRpc;
@@ -36,9 +41,13 @@ import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.ClientCall;
 import org.apache.ratis.thirdparty.io.grpc.ConnectivityState;
 import org.apache.ratis.thirdparty.io.grpc.Context;
+import org.apache.ratis.thirdparty.io.grpc.Grpc;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
 import org.apache.ratis.thirdparty.io.grpc.Status;
+import org.apache.ratis.thirdparty.io.grpc.stub.ClientCalls;
+import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
@@ -50,8 +59,11 @@ import org.jspecify.annotations.Nullable;
  * growing intervals, because a TLS handshake on a starved machine takes longer than a request may. Requests on the old
  * connection may finish.
  *
- * <p>A connection on which another server replies is replaced too, so that the name is resolved again. The caller still
- * gets the reply, because a joining node may know a member by a former id.
+ * <p>A connection on which another server replies, or whose name has moved to another address, is replaced too. The
+ * caller still gets the reply, because a joining node may know a member by a former id.
+ *
+ * <p>While a server rejects connections, the requests of all groups wait for one common attempt to connect. So the
+ * first request after its return reaches it.
  *
  * <p>Thread-safe. The first request to a server may read TLS files, and other requests wait for that.
  */
@@ -66,6 +78,9 @@ public final class MemberConnections implements AutoCloseable {
 
     /** While another server replies, the connection is replaced at this interval. Java caches a name for 30 s. */
     private static final Duration WRONG_SERVER_INTERVAL = Duration.ofSeconds(5);
+
+    /** The least time between two attempts to connect to a server that is down. */
+    private static final Duration RECONNECT_INTERVAL = Duration.ofMillis(250);
 
     private static final int MAX_IDLE_STREAMS = 8;
 
@@ -93,24 +108,55 @@ public final class MemberConnections implements AutoCloseable {
         this.time = time;
     }
 
+    /**
+     * An administrative request as gRPC's message, and as Ratis's object for a connection without access to gRPC.
+     *
+     * @param toMessage converts the reply to that object
+     */
+    record AdminCall<Q, R>(
+            MethodDescriptor<Q, R> method,
+            Q message,
+            RaftClientRequest request,
+            Function<RaftClientReply, R> toMessage) {}
+
     /** Sends the request once. Does not wait for the peer. */
     CompletableFuture<RaftClientReply> send(RaftPeer peer, RaftClientRequest request) {
-        return sendTo(services.preferred(peer), request)
+        return sendTo(peer, Service.CLIENT, connection -> connection.send(request));
+    }
+
+    /** Sends the request once. Does not wait for the peer. */
+    <Q, R> CompletableFuture<R> send(RaftPeer peer, AdminCall<Q, R> call, TimeDuration limit) {
+        return sendTo(peer, Service.ADMIN, connection -> connection.send(call, limit));
+    }
+
+    /** Identifies the connection that gets the administrative requests to {@code peer}. */
+    String adminKey(RaftPeer peer) {
+        return key(services.preferred(peer), Service.ADMIN);
+    }
+
+    private static String key(RaftPeer peer, Service service) {
+        String address = service == Service.ADMIN ? peer.getAdminAddress() : peer.getClientAddress();
+        return peer.getId() + "@" + (address == null || address.isEmpty() ? peer.getAddress() : address);
+    }
+
+    private <R> CompletableFuture<R> sendTo(
+            RaftPeer peer, Service service, Function<Connection, CompletableFuture<R>> sender) {
+        return connect(services.preferred(peer), service)
+                .thenCompose(sender)
                 .exceptionallyCompose(failure -> ServiceAddresses.isElsewhere(failure)
-                        ? sendTo(peer, request)
+                        ? connect(peer, service).thenCompose(sender)
                         : CompletableFuture.failedFuture(failure));
     }
 
-    private CompletableFuture<RaftClientReply> sendTo(RaftPeer peer, RaftClientRequest request) {
-        String address = peer.getClientAddress();
-        String key = peer.getId() + "@" + (address == null || address.isEmpty() ? peer.getAddress() : address);
-        Connection connection = connections.computeIfAbsent(key, absent -> new Connection(peer));
+    private CompletableFuture<Connection> connect(RaftPeer peer, Service service) {
+        Connection connection =
+                connections.computeIfAbsent(key(peer, service), absent -> new Connection(peer, service));
         if (isClosed) {
             closeUnused();
             return CompletableFuture.failedFuture(new IOException("The connections of this server are closed"));
         }
         connection.usedNanos = time.nanoTime();
-        return connection.send(request);
+        return connection.nextAttempt().thenApply(now -> connection);
     }
 
     /** Says how the TLS at an address differs from this node's. Blocks. */
@@ -134,6 +180,29 @@ public final class MemberConnections implements AutoCloseable {
         closeUnused();
     }
 
+    /** A request that an interceptor sends must not be cancelled with the intercepted call. */
+    private static <Q, R> ClientCall<Q, R> newCall(ManagedChannel channel, MethodDescriptor<Q, R> method) {
+        Context outer = Context.ROOT.attach();
+        try {
+            return channel.newCall(method, CallOptions.DEFAULT);
+        } finally {
+            Context.ROOT.detach(outer);
+        }
+    }
+
+    private static <R> CompletableFuture<R> within(TimeDuration limit, CompletableFuture<R> reply, Runnable onTimeout) {
+        return Timeouts.failAfter(
+                        Duration.of(limit.getDuration(), limit.getUnit().toChronoUnit()), reply)
+                .exceptionallyCompose(failure -> {
+                    if (!(failure instanceof TimeoutException)) {
+                        return CompletableFuture.failedFuture(failure);
+                    }
+                    onTimeout.run();
+                    return CompletableFuture.failedFuture(
+                            new TimeoutIOException("no reply within the timeout of " + limit));
+                });
+    }
+
     private final class Connection {
         private final RaftClient client;
         /** Without it, requests use Ratis's blocking call, which also has a stream of its own. */
@@ -145,29 +214,118 @@ public final class MemberConnections implements AutoCloseable {
         private Duration silence = SILENCE.after(Duration.ZERO);
         private long silentSinceNanos = time.nanoTime();
         private long nextReplacementNanos = time.nanoTime();
+        private long nextLookupNanos = time.nanoTime();
+        private long nextAttemptNanos = time.nanoTime();
+        private @Nullable CompletableFuture<Void> plannedAttempt;
         private Queue<RequestStream> idle = new ArrayDeque<>();
 
-        Connection(RaftPeer peer) {
+        Connection(RaftPeer peer, Service service) {
             client = RaftClient.newBuilder()
                     .setRaftGroup(RaftGroup.valueOf(RaftGroupId.randomId(), peer))
                     .setProperties(properties)
                     .setParameters(parameters)
                     .build();
             try {
-                channel = ClientChannel.of(client.getClientRpc(), peer.getId());
+                channel = ClientChannel.of(client.getClientRpc(), peer.getId(), service);
             } catch (RuntimeException e) {
                 Closer.closeQuietly(client);
                 throw e;
             }
         }
 
+        /**
+         * Completes when a request may be sent. After a failure, gRPC would fail each request for up to two minutes,
+         * without an attempt to connect.
+         */
+        CompletableFuture<Void> nextAttempt() {
+            if (channel == null || channel.getState(false) != ConnectivityState.TRANSIENT_FAILURE) {
+                return CompletableFuture.completedFuture(null);
+            }
+            CompletableFuture<Void> attempt = new CompletableFuture<>();
+            Duration pause;
+            synchronized (this) {
+                if (plannedAttempt != null) {
+                    return plannedAttempt;
+                }
+                plannedAttempt = attempt;
+                pause = Duration.ofNanos(nextAttemptNanos - time.nanoTime());
+            }
+            Timeouts.after(pause).execute(() -> {
+                if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
+                    channel.enterIdle();
+                }
+                synchronized (this) {
+                    plannedAttempt = null;
+                    nextAttemptNanos = time.nanoTime() + RECONNECT_INTERVAL.toNanos();
+                }
+                attempt.complete(null);
+            });
+            return attempt;
+        }
+
+        <Q, R> CompletableFuture<R> send(AdminCall<Q, R> request, TimeDuration limit) {
+            if (channel == null) {
+                return within(limit, sendOnWorker(request.request()).thenApply(request.toMessage()), () -> {});
+            }
+            ClientCall<Q, R> call = newCall(channel, request.method());
+            CompletableFuture<R> reply = new CompletableFuture<>();
+            ClientCalls.asyncUnaryCall(call, request.message(), new StreamObserver<R>() {
+                @Override
+                public void onNext(R message) {
+                    heard();
+                    replaceIfMoved(channel, call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
+                    reply.complete(message);
+                }
+
+                @Override
+                public void onError(Throwable failure) {
+                    if (!reply.isDone()) { // otherwise a timeout has cancelled the call
+                        heard();
+                    }
+                    reply.completeExceptionally(GrpcUtil.unwrapIOException(failure));
+                }
+
+                @Override
+                public void onCompleted() {
+                    reply.completeExceptionally(new IOException("the connection was closed"));
+                }
+            });
+            return within(limit, reply, () -> {
+                call.cancel("no reply", null);
+                if (isSilent()) {
+                    replace(channel);
+                }
+            });
+        }
+
+        /** A list of groups does not say which server has sent it. */
+        private void replaceIfMoved(ManagedChannel used, @Nullable SocketAddress remote) {
+            if (remote instanceof InetSocketAddress connected && isLookupDue()) {
+                worker.execute(() -> {
+                    if (StaleConnectionFix.hasMoved(used.authority(), connected.getAddress())) {
+                        replace(used);
+                    }
+                });
+            }
+        }
+
+        private synchronized boolean isLookupDue() {
+            long now = time.nanoTime();
+            if (now - nextLookupNanos < 0) {
+                return false;
+            }
+            nextLookupNanos = now + WRONG_SERVER_INTERVAL.toNanos();
+            return true;
+        }
+
+        private void replace(ManagedChannel used) {
+            used.enterIdle();
+            endStreams();
+        }
+
         CompletableFuture<RaftClientReply> send(RaftClientRequest request) {
             if (channel == null) {
                 return sendOnWorker(request);
-            }
-            // Otherwise gRPC would fail each request for up to two minutes, without an attempt to connect.
-            if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-                channel.enterIdle();
             }
             RequestStream stream = takeIdle();
             return (stream == null ? new RequestStream(channel, idleStreams()) : stream)
@@ -175,8 +333,7 @@ public final class MemberConnections implements AutoCloseable {
                     .thenApply(ClientProtoUtils::toRaftClientReply)
                     .thenApply(reply -> {
                         if (isFromAnotherServer(request, reply) && isReplacementDue()) {
-                            channel.enterIdle();
-                            endStreams();
+                            replace(channel);
                         }
                         return reply;
                     });
@@ -279,13 +436,7 @@ public final class MemberConnections implements AutoCloseable {
             RequestStream(ManagedChannel sentOn, Queue<RequestStream> home) {
                 this.sentOn = sentOn;
                 this.home = home;
-                // A request that an interceptor sends must not be cancelled with the intercepted call.
-                Context outer = Context.ROOT.attach();
-                try {
-                    call = sentOn.newCall(RaftClientProtocolServiceGrpc.getUnorderedMethod(), CallOptions.DEFAULT);
-                } finally {
-                    Context.ROOT.detach(outer);
-                }
+                call = newCall(sentOn, RaftClientProtocolServiceGrpc.getUnorderedMethod());
                 call.start(this, new Metadata());
             }
 
@@ -295,15 +446,10 @@ public final class MemberConnections implements AutoCloseable {
                     call.request(1);
                     call.sendMessage(request);
                 }
-                return Timeouts.failAfter(
-                                Duration.of(
-                                        timeout.getDuration(), timeout.getUnit().toChronoUnit()),
-                                awaited)
-                        .exceptionallyCompose(failure -> CompletableFuture.failedFuture(
-                                failure instanceof TimeoutException ? timedOut() : failure));
+                return within(timeout, awaited, this::timedOut);
             }
 
-            private TimeoutIOException timedOut() {
+            private void timedOut() {
                 synchronized (this) {
                     call.cancel("no reply", null);
                 }
@@ -311,7 +457,6 @@ public final class MemberConnections implements AutoCloseable {
                 if (isSilent()) {
                     sentOn.enterIdle();
                 }
-                return new TimeoutIOException("no reply within the timeout of " + timeout);
             }
 
             synchronized void end() {

@@ -9,10 +9,7 @@ import java.util.UUID;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
-import org.apache.ratis.client.RaftClient;
-import org.apache.ratis.client.api.GroupManagementApi;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.grpc.GrpcUtil;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.GroupInfoRequestProto;
 import org.apache.ratis.proto.RaftProtos.GroupListReplyProto;
@@ -24,7 +21,6 @@ import org.apache.ratis.proto.RaftProtos.RaftRpcReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.SetConfigurationRequestProto;
 import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
-import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
@@ -34,7 +30,6 @@ import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.thirdparty.io.grpc.Status;
-import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.util.ProtoUtils;
 
 /**
@@ -73,22 +68,17 @@ public record Referrals(
     /** Requests a referral. Blocks. */
     public static Reply request(AdminClient admin, RaftGroupId ofFiles, RaftPeer server) throws IOException {
         RaftGroupId referral = referralId(ofFiles);
-        try (RaftClient client = admin.connect(referral, List.of(server), null)) {
-            GroupManagementApi api = client.getGroupManagementApi(server.getId());
-            List<RaftGroupId> groups = api.list().getGroupIds();
-            if (!groups.contains(referral)) {
-                return new Reply(groups, false, false, false, List.of());
-            }
-            GroupInfoReply info = api.info(referral);
-            return new Reply(
-                    groups,
-                    true,
-                    info.isRaftStorageHealthy(),
-                    info.getRoleInfoProto().getRole() == RaftPeerRole.FOLLOWER,
-                    List.copyOf(info.getGroup().getPeers()));
-        } catch (StatusRuntimeException e) {
-            throw GrpcUtil.unwrapException(e);
+        List<RaftGroupId> groups = admin.list(referral, server);
+        if (!groups.contains(referral)) {
+            return new Reply(groups, false, false, false, List.of());
         }
+        GroupInfoReplyProto info = admin.rawInfo(referral, server);
+        return new Reply(
+                groups,
+                true,
+                info.getIsRaftStorageHealthy(),
+                info.getRole().getRole() == RaftPeerRole.FOLLOWER,
+                ProtoUtils.toRaftPeers(info.getGroup().getPeersList()));
     }
 
     /**
@@ -98,11 +88,7 @@ public record Referrals(
      */
     public static void recall(AdminClient admin, RaftGroupId ofFiles, RaftPeer server, List<RaftPeer> voters)
             throws IOException {
-        try (RaftClient client = admin.connect(recallId(ofFiles), List.of(server), server.getId())) {
-            client.admin().setConfiguration(voters);
-        } catch (StatusRuntimeException e) {
-            throw GrpcUtil.unwrapException(e);
-        }
+        admin.setConfiguration(recallId(ofFiles), server, voters);
     }
 
     /** This function is its own inverse, and so is {@link #recallId}. */

@@ -34,10 +34,7 @@ final class CommittedMembers {
     /** A longer election timeout replaces this limit, so that a follower with rare heartbeats sends no requests. */
     private static final long MAX_LEADER_SILENCE_MILLIS = 3_000;
 
-    /**
-     * A search for the leader opens a connection to each server, which takes the processor time that a starved group
-     * needs for its election.
-     */
+    /** A search for the leader takes processor time that a starved group needs for its election. */
     private static final Backoff WITHOUT_LEADER = new Backoff(Duration.ofSeconds(1), Duration.ofSeconds(8));
 
     private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(3);

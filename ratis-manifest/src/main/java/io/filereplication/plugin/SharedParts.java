@@ -89,7 +89,6 @@ final class SharedParts implements AutoCloseable {
         this.parameters = ServerPorts.forClients(properties, parameters);
         this.settings = settings;
         this.secrets = secrets;
-        admin = new AdminClient(properties, this.parameters);
         groupThreads = new SharedThreads(self + "-groups");
         applicationThreads = new WorkerPool(self + "-callbacks");
         // These threads send keep-alives to waiting peers. A peer that does not read can block such a thread,
@@ -110,6 +109,7 @@ final class SharedParts implements AutoCloseable {
             staleConnections = new StaleConnectionFix(probeThreads);
             memberConnections =
                     new MemberConnections(properties, this.parameters, probeThreads::executeSoon, probeThreads);
+            admin = new AdminClient(properties, this.parameters, memberConnections);
             dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());
             secretsThread.execute(() -> {
                 secretsThread.execute(this::watchSecrets); // runs next, on the same thread

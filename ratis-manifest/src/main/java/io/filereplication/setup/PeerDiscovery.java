@@ -5,12 +5,8 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.stream.AddressBook;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.util.List;
 import java.util.UUID;
 import java.util.function.Consumer;
-import org.apache.ratis.client.RaftClient;
-import org.apache.ratis.client.api.GroupManagementApi;
-import org.apache.ratis.grpc.GrpcUtil;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.GroupListRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
@@ -24,7 +20,6 @@ import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
-import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.util.ProtoUtils;
 
 /**
@@ -46,19 +41,14 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
     /** Requests the data stream address of {@code peer} at its Raft address. Blocks. */
     public static String requestAddress(AdminClient admin, RaftPeer peer) throws IOException {
         IOException failure = new IOException("it serves no group");
-        try (RaftClient client = admin.connect(RaftGroupId.randomId(), List.of(peer), null)) {
-            GroupManagementApi server = client.getGroupManagementApi(peer.getId());
-            for (RaftGroupId group : server.list().getGroupIds()) {
-                try {
-                    RaftPeerProto self = server.info(group).getRoleInfoProto().getSelf();
-                    return reachable(self.getDataStreamAddress(), peer);
-                } catch (IOException | StatusRuntimeException e) {
-                    // Ratis closes a group that has removed the server, whose other groups go on.
-                    failure = new IOException(AdminClient.rootCause(e), e);
-                }
+        for (RaftGroupId group : admin.list(peer)) {
+            try {
+                RaftPeerProto self = admin.rawInfo(group, peer).getRole().getSelf();
+                return reachable(self.getDataStreamAddress(), peer);
+            } catch (IOException e) {
+                // Ratis closes a group that has removed the server, whose other groups go on.
+                failure = new IOException(AdminClient.rootCause(e), e);
             }
-        } catch (StatusRuntimeException e) {
-            throw GrpcUtil.unwrapException(e);
         }
         throw failure;
     }
@@ -81,11 +71,7 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
 
     /** Tells {@code peer} that the file group exists, and is about to add it. Blocks. */
     public static void invite(AdminClient admin, RaftGroupId group, RaftPeer peer) throws IOException {
-        try (RaftClient client = admin.connect(inverted(group), List.of(peer), null)) {
-            client.getGroupManagementApi(peer.getId()).list();
-        } catch (StatusRuntimeException e) {
-            throw GrpcUtil.unwrapException(e);
-        }
+        var unused = admin.list(inverted(group), peer);
     }
 
     private static RaftGroupId inverted(RaftGroupId group) {

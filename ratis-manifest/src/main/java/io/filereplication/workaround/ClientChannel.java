@@ -13,15 +13,21 @@ import org.jspecify.annotations.Nullable;
  * so the error of one group would also fail the requests of the others.
  */
 public final class ClientChannel {
+    /** The two services share a channel if they have the same address. */
+    public enum Service {
+        CLIENT,
+        ADMIN
+    }
+
     private ClientChannel() {}
 
     /** Returns null if the client does not use gRPC, or the workaround is off. */
-    public static @Nullable ManagedChannel of(RaftClientRpc rpc, RaftPeerId peer) {
+    public static @Nullable ManagedChannel of(RaftClientRpc rpc, RaftPeerId peer, Service service) {
         AtomicReference<@Nullable ManagedChannel> channel = new AtomicReference<>();
         if (rpc instanceof GrpcClientRpc grpc) {
             Object proxy = JavaUtils.callAsUnchecked(() -> grpc.getProxies().getProxy(peer));
-            PrivateAccess.CLIENT_CHANNEL.use(
-                    peer, ratis -> channel.set((ManagedChannel) ratis.call(proxy, "clientChannel")));
+            String field = service == Service.ADMIN ? "adminChannel" : "clientChannel";
+            PrivateAccess.CLIENT_CHANNEL.use(peer, ratis -> channel.set((ManagedChannel) ratis.call(proxy, field)));
         }
         return channel.get();
     }

@@ -82,7 +82,8 @@ public final class PrivateAccess {
     static final PrivateAccess CLIENT_CHANNEL = new PrivateAccess(
             "each request to a member occupies a thread, so a member that hangs delays the requests to others",
             "remove a member that hangs",
-            field("grpc.client.GrpcClientProtocolClient", "clientChannel", ManagedChannel.class));
+            field("grpc.client.GrpcClientProtocolClient", "clientChannel", ManagedChannel.class),
+            field("grpc.client.GrpcClientProtocolClient", "adminChannel", ManagedChannel.class));
 
     static final PrivateAccess ACCEPT_LOG = new PrivateAccess(
             "Ratis logs each probe of its data port",

@@ -109,7 +109,7 @@ public final class StaleConnectionFix {
     /**
      * Returns true if the host of {@code authority} resolves only to addresses other than {@code connected}. Blocks.
      */
-    static boolean hasMoved(String authority, InetAddress connected) {
+    public static boolean hasMoved(String authority, InetAddress connected) {
         try {
             return Stream.of(InetAddress.getAllByName(authority.replaceFirst(":\\d+$", "")))
                     .noneMatch(address -> address.isAnyLocalAddress() || address.equals(connected));

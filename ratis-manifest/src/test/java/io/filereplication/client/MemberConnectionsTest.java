@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.log.Closer;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
+import java.net.ConnectException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -192,12 +193,43 @@ class MemberConnectionsTest {
     }
 
     @Test
+    void administrativeRequestsShareTheConnectionOfTheOtherRequests() throws Exception {
+        startServer();
+        MemberConnections connections = connections(LONG_MILLIS);
+        send(connections, GROUP, "now").get();
+        AdminClient admin = admin(connections);
+
+        assertThat(admin.list(peer)).containsExactly(GROUP);
+        assertThat(admin.info(GROUP, peer).getGroup().getPeers()).containsExactly(peer);
+        assertThatThrownBy(() -> admin.info(RaftGroupId.randomId(), peer)).isInstanceOf(GroupMismatchException.class);
+        assertThatThrownBy(() -> admin.setConfiguration(RaftGroupId.randomId(), peer, List.of(peer)))
+                .isInstanceOf(GroupMismatchException.class);
+
+        assertThat(acceptedConnections).hasValue(1);
+        connections.close();
+        assertThatThrownBy(() -> admin.list(peer)).hasMessageContaining("are closed");
+    }
+
+    @Test
+    void theFirstAdministrativeRequestReachesAServerThatWasDown() throws Exception {
+        AdminClient admin = admin(connections(LONG_MILLIS));
+        for (int i = 0; i < 3; i++) {
+            assertThatThrownBy(() -> admin.list(peer)).hasRootCauseInstanceOf(ConnectException.class);
+        }
+        startServer();
+
+        assertThat(admin.list(peer)).containsExactly(GROUP);
+    }
+
+    @Test
     void aServerWithoutGrpcIsReached() throws Exception {
         RaftConfigKeys.Rpc.setType(properties, SupportedRpcType.NETTY);
         startServer();
 
-        assertThat(send(connections(LONG_MILLIS), GROUP, "now").get().isSuccess())
-                .isTrue();
+        MemberConnections connections = connections(LONG_MILLIS);
+
+        assertThat(send(connections, GROUP, "now").get().isSuccess()).isTrue();
+        assertThat(admin(connections).info(GROUP, peer).getGroup().getPeers()).containsExactly(peer);
     }
 
     @Test
@@ -266,6 +298,10 @@ class MemberConnectionsTest {
         ServerSocket socket = closer.add(new ServerSocket(port, 5, InetAddress.getLoopbackAddress()));
         socket.setSoTimeout(LONG_MILLIS);
         return socket;
+    }
+
+    private AdminClient admin(MemberConnections connections) {
+        return new AdminClient(properties, new Parameters(), connections);
     }
 
     private MemberConnections connections(int timeoutMillis) {
