@@ -248,7 +248,7 @@
       <!-- Runs nodes of a released build beside nodes of this one. docs/internals/releases.md has the command. -->
       <id>mixed</id>
       <properties>
-        <released.commit>41f6ac2</released.commit>
+        <released.commit>cf607b22</released.commit>
         <released.jar>${project.build.directory}/released-${released.commit}.jar</released.jar>
       </properties>
       <build>

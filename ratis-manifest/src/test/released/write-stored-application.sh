@@ -5,6 +5,7 @@
 # Both groups have snapshots and an open log segment. The file group has published files, and a replaced and a deleted one in the trash.
 # n1 also has a further group with one file. n2 has deleted such a group, and n3 has removed only the file group of one.
 # n2 has also deleted a group that it shared with n1, and still serves its files.
+# Two groups have moved from n3 to n2. n1 and n3 have both deleted a group. n3 has deleted a group whose id n1 has used again.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
@@ -24,11 +25,14 @@ for node in n1 n2 n3; do
     [ -n "$(find $node -maxdepth 1 -name 'group-*')" ]
     [ "$(find $node/raft -path '*/sm/snapshot.*' -printf '%h\n' | sort -u | wc -l)" -ge 2 ]
 done
-[ "$(find n?/groups -name further.txt | wc -l)" = 5 ]
-[ "$(find n2/raft -name file-group | wc -l)" = 3 ]
-[ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 2 ]
+[ "$(find n?/groups -name further.txt | wc -l)" = 12 ]
+[ -n "$(find n3/groups -name earlier.txt)" ]
+[ "$(find n2/raft -name file-group | wc -l)" = 5 ]
+[ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 4 ]
 [ "$(grep -l state=UNUSED n2/raft/*.members | wc -l)" = 1 ]
-[ -n "$(find n3/raft -maxdepth 1 -name '*.removed')" ]
+[ "$(grep -l state=UNUSED n3/raft/*.members | wc -l)" = 4 ]
+[ "$(find n3/raft -maxdepth 1 -name '*.removed' | wc -l)" = 5 ]
+[ "$(find n2/raft -maxdepth 1 -name '*.joined' | wc -l)" = 2 ]
 [ -z "$(grep -rlF "$work" n1 n2 n3)" ] # no path of this machine
 tar --create --sparse --format=posix --owner=0 --group=0 --numeric-owner n1 n2 n3 | gzip -9 > "$archive"
 ls -l "$archive"

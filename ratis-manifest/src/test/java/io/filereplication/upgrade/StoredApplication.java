@@ -71,6 +71,13 @@ final class StoredApplication implements AutoCloseable {
     static final RaftGroupId WITHOUT_FILE_GROUP = RaftGroupId.valueOf(new UUID(41, 4));
     /** Since 0.7.0: n2 has deleted this group, but keeps serving its files, because n1 needs it for a quorum. */
     static final RaftGroupId STILL_SERVED = RaftGroupId.valueOf(new UUID(41, 5));
+    /** Since 0.7.0: these groups of one have moved from n3 to n2. n3 has set their logs aside. */
+    static final List<RaftGroupId> MOVED =
+            List.of(RaftGroupId.valueOf(new UUID(41, 6)), RaftGroupId.valueOf(new UUID(41, 7)));
+    /** Since 0.7.0: both members, n1 and n3, have deleted this group, and have set its log aside. */
+    static final RaftGroupId DELETED_ON_BOTH = RaftGroupId.valueOf(new UUID(41, 8));
+    /** Since 0.7.0: n3 has deleted a group of this id with {@code earlier.txt}. n1 has a new group of the same id. */
+    static final RaftGroupId REUSED = RaftGroupId.valueOf(new UUID(41, 9));
 
     static final String LARGE = "a large file\n".repeat(200_000);
     static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
@@ -128,7 +135,7 @@ final class StoredApplication implements AutoCloseable {
             all.add(new StoredApplication(home, id));
         }
         all.get(0).addGroupWithFile(FURTHER);
-        RaftGroupId leftBehind = all.get(1).addGroupWithFile(DELETED);
+        all.get(1).addGroupWithFile(DELETED);
         all.get(1).deleteGroup(DELETED);
         all.get(2).deleteGroup(all.get(2).addGroupWithFile(WITHOUT_FILE_GROUP));
         all.get(0).addGroup(STILL_SERVED, List.of("n1", "n2"));
@@ -139,6 +146,7 @@ final class StoredApplication implements AutoCloseable {
                 .awaitLocal(FilePath.of("further.txt"), TIMEOUT)
                 .get();
         all.get(1).deleteGroup(STILL_SERVED);
+        leaveGroups(all.get(0), all.get(1), all.get(2));
         all.get(0).put("large.bin", LARGE, HOT);
         all.get(1).put("replaced.txt", "the old version", Attributes.NONE);
         all.get(2).put("deleted.txt", "a deleted file", HOT);
@@ -156,8 +164,35 @@ final class StoredApplication implements AutoCloseable {
         for (String id : IDS) {
             await("the trash of " + id, () -> trashed(home.resolve(id)) >= 2);
         }
-        Path setAside = home.resolve("n2/raft/" + leftBehind.getUuid() + ".removed");
-        await(setAside.toString(), () -> Files.exists(setAside));
+        all.get(1).awaitSetAside(DELETED);
+    }
+
+    private static void leaveGroups(StoredApplication n1, StoredApplication n2, StoredApplication n3) throws Exception {
+        for (RaftGroupId group : MOVED) {
+            n3.addGroupWithFile(group);
+            n3.move(group, n2);
+            n3.awaitSetAside(group);
+        }
+
+        n1.addGroup(DELETED_ON_BOTH, List.of("n1", "n3"));
+        n3.addGroup(DELETED_ON_BOTH, List.of("n1", "n3"));
+        n1.putFurtherFile(DELETED_ON_BOTH);
+        n1.deleteGroup(DELETED_ON_BOTH);
+        n3.deleteGroup(DELETED_ON_BOTH);
+        n1.awaitSetAside(DELETED_ON_BOTH);
+        n3.awaitSetAside(DELETED_ON_BOTH);
+
+        n3.addGroup(REUSED);
+        n3.files(REUSED).put(FilePath.of("earlier.txt"), source("a file of the earlier group"), Attributes.NONE);
+        n3.deleteGroup(REUSED);
+        n3.awaitSetAside(REUSED);
+        n1.addGroupWithFile(REUSED);
+    }
+
+    private void awaitSetAside(RaftGroupId group) throws Exception {
+        UUID ofFiles = UUID.nameUUIDFromBytes(("files beside " + group.getUuid()).getBytes(UTF_8));
+        Path log = Path.of(properties.get("raft.server.storage.dir"), ofFiles + ".removed");
+        await(log.toString(), () -> Files.exists(log));
     }
 
     private static void await(String subject, Callable<Boolean> condition) throws Exception {
@@ -175,7 +210,7 @@ final class StoredApplication implements AutoCloseable {
         addGroup(group, List.of(server.server().getId().toString()));
     }
 
-    private void addGroup(RaftGroupId group, List<String> members) throws IOException {
+    void addGroup(RaftGroupId group, List<String> members) throws IOException {
         List<RaftPeer> peers =
                 members.stream().map(RaftPeerId::valueOf).map(GROUP::getPeer).toList();
         RaftServer raft = server.server();
@@ -199,6 +234,25 @@ final class StoredApplication implements AutoCloseable {
         RaftServer raft = server.server();
         raft.groupManagement(
                 GroupManagementRequest.newRemove(ClientId.randomId(), raft.getId(), 1, group, true, false));
+    }
+
+    /** Moves a group whose only member is this server. Does not wait for the files. */
+    void move(RaftGroupId group, StoredApplication target) throws IOException {
+        RaftPeer from = GROUP.getPeer(server.server().getId());
+        RaftPeer to = GROUP.getPeer(target.server.server().getId());
+        target.addGroup(group, List.of());
+        try (RaftClient client = client(RaftGroup.valueOf(group, from, to))) {
+            for (List<RaftPeer> voters : List.of(List.of(from, to), List.of(to))) {
+                if (!client.admin().setConfiguration(voters).isSuccess()) {
+                    throw new IOException(group + " has not got the voters " + voters);
+                }
+            }
+        }
+        deleteGroup(group);
+    }
+
+    void deleteFiles(RaftGroupId group) throws Exception {
+        server.deleteFiles(group, TIMEOUT);
     }
 
     private static long trashed(Path node) throws IOException {
@@ -240,16 +294,20 @@ final class StoredApplication implements AutoCloseable {
 
     /** Appends a note through the leader of the application's group. */
     void note(String text) throws IOException {
-        try (RaftClient client = RaftClient.newBuilder()
-                .setRaftGroup(GROUP)
-                .setProperties(properties)
-                .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
-                        600, TimeDuration.valueOf(200, TimeUnit.MILLISECONDS)))
-                .build()) {
+        try (RaftClient client = client(GROUP)) {
             if (!client.io().send(Message.valueOf(text)).isSuccess()) {
                 throw new IOException("'" + text + "' was not appended");
             }
         }
+    }
+
+    private RaftClient client(RaftGroup group) {
+        return RaftClient.newBuilder()
+                .setRaftGroup(group)
+                .setProperties(properties)
+                .setRetryPolicy(RetryPolicies.retryUpToMaximumCountWithFixedSleep(
+                        600, TimeDuration.valueOf(200, TimeUnit.MILLISECONDS)))
+                .build();
     }
 
     /** The notes that this server has applied. */

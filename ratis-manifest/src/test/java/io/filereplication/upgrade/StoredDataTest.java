@@ -66,6 +66,8 @@ class StoredDataTest {
     private static final Pattern BEFORE_REMOVED_GROUPS = Pattern.compile("application-0\\.[45]\\.");
 
     private static final Pattern BEFORE_STORED_MEMBERS = Pattern.compile("application-0\\.([45]\\.|6\\.0-145e5e72)");
+
+    private static final Pattern BEFORE_MOVED_GROUPS = Pattern.compile("application-0\\.[456]\\.");
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
 
@@ -115,6 +117,50 @@ class StoredDataTest {
             return files.filter(file -> file.getFileName().toString().startsWith(prefix))
                     .toList();
         }
+    }
+
+    static List<Path> applicationsWithMovedGroups() throws Exception {
+        return applications().stream()
+                .filter(archive -> !BEFORE_MOVED_GROUPS
+                        .matcher(archive.getFileName().toString())
+                        .lookingAt())
+                .toList();
+    }
+
+    @ParameterizedTest
+    @MethodSource("applicationsWithMovedGroups")
+    @Tag("slow")
+    void theFilesOfGroupsThatHaveLeftReturnOrCanBeDeleted(Path archive) throws Exception {
+        unpack(archive);
+        try (StoredApplication n1 = new StoredApplication(home, "n1");
+                StoredApplication n2 = new StoredApplication(home, "n2");
+                StoredApplication n3 = new StoredApplication(home, "n3")) {
+            RaftGroupId stays = StoredApplication.MOVED.get(0);
+            n3.deleteFiles(stays);
+            assertThat(rootOf("n3", stays)).doesNotExist();
+            assertHasFurtherFile(n2, "n2", stays);
+
+            RaftGroupId returns = StoredApplication.MOVED.get(1);
+            assertHasFurtherFile(n2, "n2", returns);
+            n2.move(returns, n3);
+            n2.deleteFiles(returns);
+            assertThat(rootOf("n3", returns).resolve("new.txt")).hasContent("new");
+            assertHasFurtherFile(n3, "n3", returns);
+
+            n1.addGroup(StoredApplication.DELETED_ON_BOTH, List.of("n1", "n3"));
+            n3.addGroup(StoredApplication.DELETED_ON_BOTH, List.of("n1", "n3"));
+            assertHasFurtherFile(n1, "n1", StoredApplication.DELETED_ON_BOTH);
+            assertHasFurtherFile(n3, "n3", StoredApplication.DELETED_ON_BOTH);
+
+            n2.deleteFiles(StoredApplication.DELETED);
+            assertThat(rootOf("n2", StoredApplication.DELETED)).doesNotExist();
+
+            assertHasFurtherFile(n1, "n1", StoredApplication.REUSED);
+        }
+    }
+
+    private Path rootOf(String node, RaftGroupId group) {
+        return home.resolve(node + "/groups/" + group.getUuid() + "/files");
     }
 
     @ParameterizedTest
@@ -178,8 +224,7 @@ class StoredDataTest {
     /** Checks that the group has its stored file in the manifest and on the disk, and accepts a put. */
     private void assertHasFurtherFile(StoredApplication server, String node, RaftGroupId group) throws Exception {
         server.files(group).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
-        Path file = home.resolve(node + "/groups/" + group.getUuid() + "/files/further.txt");
-        assertThat(file).hasContent("a further file");
+        assertThat(rootOf(node, group).resolve("further.txt")).hasContent("a further file");
         server.files(group)
                 .put(FilePath.of("new.txt"), Files.writeString(home.resolve("source"), "new"), Attributes.NONE);
     }
