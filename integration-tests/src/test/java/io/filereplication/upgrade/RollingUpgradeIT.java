@@ -20,7 +20,7 @@ import org.junit.jupiter.api.condition.DisabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** A short rolling upgrade from the last release in the changelog, which this test builds from the clone's history. */
+/** Short rolling upgrades from the last release in the changelog, which this test builds from the clone's history. */
 @Tag("slow")
 @DisabledOnOs(OS.WINDOWS)
 class RollingUpgradeIT {
@@ -59,6 +59,83 @@ class RollingUpgradeIT {
                 assertHasExactlyTheFiles(node);
             }
         }
+    }
+
+    /** In the end, each build also starts from the directories of the other one. */
+    @Test
+    void groupsMoveAndAreDeletedBetweenServersOfTheLastReleaseAndOfThisBuild() throws Exception {
+        Path released = build(lastRelease());
+        Path present = Commands.archivedJar();
+        try (Commands running = new Commands(home)) {
+            GroupHosts hosts = new GroupHosts(running);
+            hosts.start("n1", released);
+            hosts.start("n2", present);
+            try {
+                moveBothWays(hosts);
+                deleteOnBoth(hosts);
+                exchangeTheBuilds(hosts, present, released);
+            } catch (AssertionError | RuntimeException e) {
+                throw new AssertionError(e.getMessage() + "\n" + running.describe(), e);
+            }
+        }
+    }
+
+    /** Each server gets the group back after {@code deleteFiles}, and later while it has its earlier log. */
+    private static void moveBothWays(GroupHosts hosts) throws IOException {
+        hosts.add("moving", "n1");
+        for (boolean deletesFiles : List.of(true, false)) {
+            for (List<String> way : List.of(List.of("n1", "n2"), List.of("n2", "n1"))) {
+                hosts.put("moving", way.get(0));
+                hosts.move("moving", way.get(0), way.get(1));
+                if (deletesFiles) {
+                    hosts.deleteFiles("moving", way.get(0));
+                } else {
+                    hosts.awaitLeft("moving", way.get(0));
+                }
+                hosts.assertHaveTheFiles("moving", way.get(1));
+            }
+        }
+    }
+
+    private static void deleteOnBoth(GroupHosts hosts) throws IOException {
+        hosts.add("shared", "n1", "n2");
+        for (List<String> order : List.of(List.of("n1", "n2"), List.of("n2", "n1"))) {
+            hosts.put("shared", order.get(0));
+            hosts.assertHaveTheFiles("shared", "n1", "n2");
+            hosts.remove("shared", order.get(0));
+            hosts.assertKeepsTheFiles("shared", order.get(0));
+            hosts.remove("shared", order.get(1));
+            hosts.awaitLeft("shared", "n1");
+            hosts.awaitLeft("shared", "n2");
+            hosts.add("shared", "n1", "n2");
+        }
+        hosts.assertHaveTheFiles("shared", "n1", "n2");
+
+        hosts.remove("shared", "n1", "n2");
+        hosts.deleteFiles("shared", "n1", "n2");
+        hosts.forget("shared");
+        hosts.add("shared", "n1", "n2");
+        hosts.put("shared", "n1");
+        hosts.assertHaveTheFiles("shared", "n1", "n2");
+    }
+
+    /** n2 has set the log of the moving group aside, and both have set that of the shared group aside. */
+    private static void exchangeTheBuilds(GroupHosts hosts, Path ofN1, Path ofN2) throws IOException {
+        hosts.remove("shared", "n1", "n2");
+        hosts.awaitLeft("shared", "n1");
+        hosts.awaitLeft("shared", "n2");
+        hosts.start("n1", ofN1);
+        hosts.start("n2", ofN2);
+
+        hosts.put("moving", "n1");
+        hosts.move("moving", "n1", "n2");
+        hosts.deleteFiles("moving", "n1");
+        hosts.assertHaveTheFiles("moving", "n2");
+
+        hosts.add("shared", "n1", "n2");
+        hosts.assertHaveTheFiles("shared", "n1", "n2");
+        hosts.remove("shared", "n1", "n2");
+        hosts.deleteFiles("shared", "n2", "n1");
     }
 
     private static String lastRelease() throws IOException {
