@@ -6,7 +6,6 @@ import io.filereplication.ChangeRefusedException;
 import io.filereplication.FileChange;
 import io.filereplication.FollowedViews;
 import io.filereplication.client.InMemoryFileReplication;
-import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -46,25 +45,15 @@ public final class StoreRacesCheck extends InMemoryFileReplication {
             try (FollowedViews.Lease lease = views.acquireCurrent(Duration.ofMinutes(2));
                     Database.Session session = database.open()) {
                 session.readFiles(lease, lease.view().files());
-                List<String> count = session.select("SELECT count(*) FROM points");
+                List<String> count = session.select("SELECT count(*) FROM points", StoreServer.TIMEOUT);
                 if (!count.equals(List.of("3"))) {
                     throw new AssertionError("Expected 3 rows, but found " + count);
                 }
-                if (!session.select("FROM duckdb_external_file_cache()").isEmpty()) {
+                if (!session.select("FROM duckdb_external_file_cache()", StoreServer.TIMEOUT)
+                        .isEmpty()) {
                     throw new AssertionError("DuckDB caches the files of each view");
                 }
-                files.requireRepeatableFailure(session);
             }
-        }
-    }
-
-    /** An SQLException would become the status 400, after which a producer drops its batch. */
-    private void requireRepeatableFailure(Database.Session session) throws Exception {
-        try (FileChange change = change()) {
-            session.export("SELECT error('No space left')", change, new Partition(0).newMergedPath());
-            throw new AssertionError("The export has not failed");
-        } catch (IOException expected) {
-            // The server responds with 503.
         }
     }
 

@@ -51,7 +51,7 @@
         <version>3.6.4</version>
         <configuration>
           <executable>${java.home}/bin/java</executable>
-          <commandlineArgs>-classpath %classpath example.search.${main}</commandlineArgs>
+          <commandlineArgs>-XX:+ExitOnOutOfMemoryError -classpath %classpath example.search.${main}</commandlineArgs>
           <environmentVariables>
             <LC_ALL>C.UTF-8</LC_ALL> <!-- The library needs UTF-8 file names. -->
           </environmentVariables>

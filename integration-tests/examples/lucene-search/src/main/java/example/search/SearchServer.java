@@ -10,16 +10,20 @@ import io.filereplication.StorageException;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.plugin.FileReplicationServer;
 import java.io.IOException;
+import java.io.OutputStream;
 import java.net.InetSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Locale;
 import java.util.UUID;
 import java.util.concurrent.Executors;
-import org.apache.lucene.index.Term;
-import org.apache.lucene.search.TermQuery;
+import org.apache.lucene.analysis.standard.StandardAnalyzer;
+import org.apache.lucene.search.BooleanClause;
+import org.apache.lucene.search.Query;
 import org.apache.lucene.util.IOUtils;
+import org.apache.lucene.util.QueryBuilder;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
@@ -30,10 +34,14 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.NetUtils;
 
-/** One member of the service. {@code PUT /ID} indexes its body, and {@code GET /WORD} lists the matching ids. */
+/** One member of the service. {@code PUT /ID} indexes its body, and {@code GET /WORDS} lists the matching ids. */
 public final class SearchServer {
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(UUID.nameUUIDFromBytes("search".getBytes(UTF_8)));
     private static final int MAX_HITS = 10_000;
+    private static final int MAX_NAME_CHARS = 1_000;
+    private static final int MAX_DOCUMENT_BYTES = 16 << 20;
+    /** Splits a search into words in the same way as the indexer splits a document. */
+    private static final QueryBuilder QUERIES = new QueryBuilder(new StandardAnalyzer());
 
     private final FileReplication files;
     private final Path home;
@@ -53,6 +61,9 @@ public final class SearchServer {
         }
         RaftPeerId id = RaftPeerId.valueOf(args[0]);
         Path home = Path.of(args[1]);
+        // HttpServer disconnects a client that needs more seconds than these to send a request or to get the response.
+        System.getProperties().putIfAbsent("sun.net.httpserver.maxReqTime", "60");
+        System.getProperties().putIfAbsent("sun.net.httpserver.maxRspTime", "600");
         HttpServer http = HttpServer.create(new InetSocketAddress("127.0.0.1", Integer.parseInt(args[2])), 0);
         List<RaftPeer> peers = Arrays.stream(args, 4, args.length)
                 .map(peer -> peer.split("=", 2))
@@ -82,29 +93,42 @@ public final class SearchServer {
         Runtime.getRuntime().addShutdownHook(new Thread(server::close));
 
         http.createContext("/", new SearchServer(server.files(GROUP), home)::handle);
-        http.setExecutor(Executors.newFixedThreadPool(8));
+        http.setExecutor(Executors.newCachedThreadPool()); // so that slow clients cannot occupy all threads
         http.start();
     }
 
     private void handle(HttpExchange request) throws IOException {
         String name = request.getRequestURI().getPath().substring(1);
         try {
-            switch (request.getRequestMethod()) {
-                case "PUT" -> {
-                    index(name, new String(request.getRequestBody().readAllBytes(), UTF_8));
-                    respond(request, 200, List.of("indexed"));
-                }
-                case "GET" -> {
-                    TermQuery query = new TermQuery(new Term("text", name.toLowerCase(Locale.ROOT)));
-                    respond(request, 200, searcher.search(query, MAX_HITS));
-                }
-                default -> respond(request, 405, List.of("Use PUT /ID or GET /WORD"));
+            if (name.isEmpty() || name.length() > MAX_NAME_CHARS) {
+                respond(request, 400, List.of("An id or a search must have 1 to " + MAX_NAME_CHARS + " characters"));
+                return;
             }
+            switch (request.getRequestMethod()) {
+                case "PUT" -> put(request, name);
+                case "GET" -> {
+                    Query query = QUERIES.createBooleanQuery("text", name, BooleanClause.Occur.MUST);
+                    respond(request, 200, query == null ? List.of() : searcher.search(query, MAX_HITS));
+                }
+                default -> respond(request, 405, List.of("Use PUT /ID or GET /WORDS"));
+            }
+        } catch (CharacterCodingException e) {
+            respond(request, 400, List.of("Send the document as UTF-8"));
         } catch (ChangeRefusedException e) {
             respond(request, e.reason() == ChangeRefusedException.Reason.CONFLICT ? 409 : 503, List.of(e.toString()));
         } catch (Exception e) {
             respond(request, 503, List.of(e.toString()));
         }
+    }
+
+    private void put(HttpExchange request, String id) throws Exception {
+        byte[] body = request.getRequestBody().readNBytes(MAX_DOCUMENT_BYTES + 1);
+        if (body.length > MAX_DOCUMENT_BYTES) {
+            respond(request, 413, List.of("Send at most " + MAX_DOCUMENT_BYTES + " bytes"));
+            return;
+        }
+        index(id, UTF_8.newDecoder().decode(ByteBuffer.wrap(body)).toString());
+        respond(request, 200, List.of("indexed"));
     }
 
     private synchronized void index(String id, String text) throws Exception {
@@ -123,6 +147,7 @@ public final class SearchServer {
 
     private static void respond(HttpExchange request, int status, List<String> lines) throws IOException {
         try (request) {
+            request.getRequestBody().transferTo(OutputStream.nullOutputStream()); // or the client may miss the response
             request.sendResponseHeaders(status, 0);
             for (String line : lines) {
                 request.getResponseBody().write((line + "\n").getBytes(UTF_8));

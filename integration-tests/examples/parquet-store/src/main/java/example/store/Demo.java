@@ -63,7 +63,7 @@ public final class Demo {
         ingest(voters, 6);
         await("the compactor", () -> voters.get(0).metric("manifest_entries") == 1 + 2); // two markers
         System.out.println("The batches are merged into one file, and two expired partitions are deleted.");
-        require(voters.get(0).put(1).equals("already stored"), "A merged batch was stored again");
+        require(voters.get(0).put(batches).equals("already stored"), "A merged batch was stored again");
 
         leader.start();
         replica.start();
@@ -141,6 +141,7 @@ public final class Demo {
             List<String> command = new ArrayList<>();
             command.add(System.getProperty("java.home") + "/bin/java");
             command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")); // starts faster
+            command.add("-XX:+ExitOnOutOfMemoryError");
             command.add("-Djava.io.tmpdir=" + scratch); // a killed process leaves DuckDB's native library there
             command.addAll(List.of("-cp", System.getProperty("java.class.path"), StoreServer.class.getName()));
             command.add(home.toString());
