@@ -24,6 +24,7 @@ import io.filereplication.cli.server.RecoverCommand;
 import io.filereplication.cli.server.SecretCommand;
 import io.filereplication.cli.sync.PutCommand;
 import io.filereplication.cli.sync.SyncCommand;
+import io.filereplication.config.SettingException;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -276,6 +277,9 @@ public final class Main {
     /** Prints one sentence. Prints the stack trace only with {@code --verbose}. */
     private static int failed(Exception failure, PrintStream err, ParseResult parsed) {
         boolean verbose = parsed.originalArgs().contains("--verbose");
+        if (failure instanceof SettingException setting) {
+            return failed(ExitCode.USAGE.because(Reasons.of(setting), setting), err, parsed);
+        }
         if (failure instanceof CommandFailure known) {
             err.println(known.getMessage());
             if (verbose) {

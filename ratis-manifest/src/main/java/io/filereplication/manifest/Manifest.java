@@ -63,6 +63,9 @@ public final class Manifest implements ManifestView {
     private final ExpiredChanges expired;
     private final ManifestCounters counters = new ManifestCounters();
     private final List<ManifestListener> listeners = new CopyOnWriteArrayList<>();
+    private final Object listenersLock = new Object();
+    /** The manifest of a node's next server. Guarded by {@link #listenersLock}. */
+    private @Nullable Manifest successor;
     /** The thread that is calling listeners now, or null. */
     private volatile @Nullable Thread announcing;
 
@@ -137,12 +140,48 @@ public final class Manifest implements ManifestView {
 
     /** Adds a listener for everything that is applied from now on. */
     public void addListener(ManifestListener listener) {
-        listeners.add(Objects.requireNonNull(listener, "listener"));
+        Objects.requireNonNull(listener, "listener");
+        synchronized (listenersLock) {
+            if (successor == null) {
+                listeners.add(listener);
+            } else {
+                successor.addListener(listener);
+            }
+        }
     }
 
     /** Removes a listener. A call that has already begun may still reach it. */
     public void removeListener(ManifestListener listener) {
-        listeners.remove(listener);
+        synchronized (listenersLock) {
+            listeners.remove(listener);
+            if (successor != null) {
+                successor.removeListener(listener);
+            }
+        }
+    }
+
+    /** The present listeners. */
+    @Internal
+    public List<ManifestListener> listeners() {
+        return List.copyOf(listeners);
+    }
+
+    /**
+     * Moves all listeners but {@code staying} to {@code next}, and so each that is added later. Call this when nothing
+     * is applied to either manifest.
+     */
+    @Internal
+    public void passListenersTo(Manifest next, List<ManifestListener> staying) {
+        List<ManifestListener> moved;
+        synchronized (listenersLock) {
+            moved = listeners.stream().filter(each -> !staying.contains(each)).toList();
+            moved.forEach(next::addListener);
+            listeners.retainAll(staying);
+            successor = next;
+        }
+        if (appliedIndex() >= 0) {
+            moved.forEach(listener -> tell(listener::replaced));
+        }
     }
 
     /**

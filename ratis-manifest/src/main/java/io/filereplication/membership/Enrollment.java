@@ -15,11 +15,26 @@ import org.apache.ratis.protocol.RaftPeer;
  *
  * @param group the group with its initial members; without members if the group exists already
  * @param joins true if the node may request to be added
+ * @param mayChangeId true if the node may take a new id after it has lost its log
  * @param timeout after this time, a bootstrap continues without the members that do not respond
  * @param joinMarker the file that exists while the node waits to be added
  */
-public record Enrollment(RaftPeer self, RaftGroup group, boolean joins, Duration timeout, Path joinMarker) {
+public record Enrollment(
+        RaftPeer self, RaftGroup group, boolean joins, boolean mayChangeId, Duration timeout, Path joinMarker) {
     public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(30);
+
+    /**
+     * Returns true if a node with this standing can still get into its group, with another Ratis server that starts
+     * without members. A node that has lost its log needs a new id for that.
+     */
+    public boolean restartsToJoin(Standing standing) {
+        return joins && standing.isRejected() && (mayChangeId || standing.is(Standing.Kind.ABSENT));
+    }
+
+    /** Returns the enrollment of that server. */
+    public Enrollment joiningAs(RaftPeer peer) {
+        return new Enrollment(peer, RaftGroup.valueOf(group.getGroupId()), joins, mayChangeId, timeout, joinMarker);
+    }
 
     /** The initial members. */
     List<NodeId> listed() {

@@ -27,6 +27,9 @@ public record MembershipReport(
     /** The reason why this node gets no log entries, whether or not the group has a leader. */
     public Optional<Problem> exclusion() {
         Standing standing = participation.standing();
+        if (enrollment != null && enrollment.restartsToJoin(standing)) {
+            return Optional.of(restarting(standing));
+        }
         if (standing.isRejected()) {
             return Optional.ofNullable(standing.problem());
         }
@@ -38,6 +41,14 @@ public record MembershipReport(
                     ? Code.JOINING.problem(removed + "It joins again").with("members", member)
                     : Code.REMOVED.problem(removed + "Stop it, or let it join again (setJoining)");
         });
+    }
+
+    /** The problem of a node that {@linkplain Enrollment#restartsToJoin restarts its server}. */
+    public static Problem restarting(Standing standing) {
+        return Code.JOINING.problem(
+                standing.is(Standing.Kind.ABSENT)
+                        ? "The group exists without this node, which now joins it"
+                        : "This node has lost its log, and now joins the group under a new id");
     }
 
     /** Returns the membership problems other than {@link #exclusion}. */

@@ -100,6 +100,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private volatile boolean isFirstEntryForced;
     private volatile boolean isLogStuck;
 
+    private final CompletableFuture<Standing> rejected = new CompletableFuture<>();
+
     /** Only {@link #update} writes this field. */
     private volatile LogState state;
 
@@ -207,6 +209,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
             host.log().info(LOG, "takes part in the group{}", after.reason().isEmpty() ? "" : "; " + after.reason());
         }
         host.onChange().run();
+        if (after.isRejected()) {
+            rejected.complete(after);
+        }
         return state;
     }
 
@@ -224,6 +229,13 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     public Standing standing() {
         return state.standing();
+    }
+
+    /**
+     * Completes with the first standing that {@linkplain Standing#isRejected is rejected}. Callbacks must not block.
+     */
+    public CompletableFuture<Standing> rejected() {
+        return rejected;
     }
 
     /** Returns true if this node may serve files and promise to hold them. */

@@ -46,28 +46,47 @@ final class ControlDirectory {
     static Optional<AutoCloseable> open(
             Path directory, ReplicatedGroup group, GroupContext context, RaftGroupId owner) {
         Path socket = directory.toAbsolutePath().resolve(SOCKET);
+        try {
+            Optional<AutoCloseable> server =
+                    listen(socket, group, context, owner.getUuid().toString());
+            server.ifPresent(listening -> store(directory, context));
+            return server;
+        } catch (IOException e) {
+            context.log().warn(LOG, "runs without the control socket {}: {}", socket, Reasons.of(e));
+            return Optional.empty();
+        }
+    }
+
+    /** Returns the open socket. Returns nothing after a warning if this Java runtime cannot have one. */
+    static Optional<AutoCloseable> listen(Path socket, ReplicatedGroup group, GroupContext context, String groupName)
+            throws IOException {
         if (ModuleLayer.boot().findModule("jdk.net").isEmpty()) {
             context.log().warn(LOG, "runs without the control socket {}: {}", socket, MISSING_MODULE);
             return Optional.empty();
         }
-        AutoCloseable server;
+        Files.createDirectories(socket.resolveSibling(""));
         try {
-            Files.createDirectories(directory);
-            server = (AutoCloseable) Class.forName(CONTROL_SERVER)
+            AutoCloseable server = (AutoCloseable) Class.forName(CONTROL_SERVER)
                     .getMethod("listen", Path.class, ReplicatedGroup.class, String.class, Path.class)
                     .invoke(
                             null,
                             socket,
                             group,
-                            owner.getUuid().toString(),
+                            groupName,
                             context.settings().storageRoot().toAbsolutePath());
-        } catch (IOException | ReflectiveOperationException | LinkageError e) {
+            context.log().info(LOG, "accepts commands at {}", socket);
+            return Optional.of(server);
+        } catch (ReflectiveOperationException | LinkageError e) {
             Throwable cause = e instanceof InvocationTargetException && e.getCause() != null ? e.getCause() : e;
-            context.log().warn(LOG, "runs without the control socket {}: {}", socket, Reasons.of(cause));
-            return Optional.empty();
+            throw new IOException(Reasons.of(cause), cause);
         }
-        context.log().info(LOG, "accepts commands at {}", socket);
-        // Only now it is known that no other group uses the directory, and that not everybody can write there.
+    }
+
+    /**
+     * Writes the description. Call this after {@link #listen}, which checks that no other group uses the directory, and
+     * that not everybody can write there.
+     */
+    static void store(Path directory, GroupContext context) {
         Path file = directory.resolve(DESCRIPTION);
         try {
             DurableFiles.LOCAL.replace(
@@ -78,7 +97,6 @@ final class ControlDirectory {
         } catch (IOException e) {
             context.log().warn(LOG, "cannot write {}: {}", file, Reasons.of(e));
         }
-        return Optional.of(server);
     }
 
     /** The group that has used a directory last. */

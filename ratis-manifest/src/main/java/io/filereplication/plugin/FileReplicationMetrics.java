@@ -5,6 +5,7 @@ import io.filereplication.metrics.NodeMetrics;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import java.util.Objects;
+import java.util.function.Consumer;
 
 /**
  * The metrics of a plugin or a node as meters of Micrometer. In Spring Boot, a bean of this type brings them to
@@ -28,16 +29,21 @@ import java.util.Objects;
  * disappear within 5 s, and all are removed when the plugin or the node is closed. Thread-safe.
  */
 public final class FileReplicationMetrics implements MeterBinder {
-    private final NodeMetrics metrics;
+    private final Consumer<MeterRegistry> binder;
 
     /** The metrics of all groups of {@code plugin}, also of those that have shipped snapshots and no files. */
     public FileReplicationMetrics(FileReplicationPlugin plugin) {
-        metrics = Objects.requireNonNull(plugin, "plugin").metrics();
+        NodeMetrics metrics = Objects.requireNonNull(plugin, "plugin").metrics();
+        binder = registry -> MicrometerExport.bind(metrics, registry);
     }
 
-    /** The metrics of the group of {@code node}. */
+    /**
+     * The metrics of the group of {@code node}. If the node takes a new id, meters with that id replace the old ones.
+     */
     public FileReplicationMetrics(FileReplicationNode node) {
-        this(Objects.requireNonNull(node, "node").plugin());
+        Objects.requireNonNull(node, "node");
+        binder = registry ->
+                node.group().adjust(registry, parts -> MicrometerExport.bind(parts.context.node().metrics, registry));
     }
 
     /**
@@ -46,6 +52,6 @@ public final class FileReplicationMetrics implements MeterBinder {
      */
     @Override
     public void bindTo(MeterRegistry registry) {
-        MicrometerExport.bind(metrics, Objects.requireNonNull(registry, "registry"));
+        binder.accept(Objects.requireNonNull(registry, "registry"));
     }
 }

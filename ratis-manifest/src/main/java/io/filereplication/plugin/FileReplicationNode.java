@@ -7,11 +7,12 @@ import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.Problem;
 import io.filereplication.ReplicationFilter;
+import io.filereplication.config.KnownSettings;
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.NodeSettings;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.Enrollment;
-import io.filereplication.membership.Participation;
 import io.filereplication.membership.Standing;
-import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.recovery.Survivor;
 import io.filereplication.serve.ServeCapacity;
@@ -21,27 +22,26 @@ import io.filereplication.setup.RatisVersion;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClusterSecrets;
-import io.filereplication.workaround.JvmExit;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
 import org.apache.ratis.protocol.RaftGroup;
-import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.thirdparty.io.netty.channel.epoll.Epoll;
 import org.apache.ratis.util.NetUtils;
 import org.jspecify.annotations.Nullable;
@@ -51,37 +51,23 @@ import org.slf4j.LoggerFactory;
 /**
  * A complete node: a Ratis server with one group, and file replication in it.
  *
+ * <pre>{@code
+ * FileReplicationNode node = FileReplicationNode.newBuilder()
+ *         .configure(Path.of("data"), Map.of("node.peers", peers, "node.join", "true"))
+ *         .build();
+ * node.start();
+ * FileReplication files = node.files();
+ * }</pre>
+ *
  * <p>{@link Builder#build()} checks all settings and opens the storage. {@link #start()} listens and begins to work. If
  * either fails, nothing stays running. Thread-safe: if two threads start or close the node at once, the second waits
  * for the first.
  */
 public final class FileReplicationNode implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(FileReplicationNode.class);
+    private final NodeServer running;
 
-    /** This node, with the addresses that it listens on. */
-    private final RaftPeer listening;
-
-    private final Collection<RaftPeer> addresses;
-    private final OwnedServer owned;
-    private final FileReplicationPlugin plugin;
-    /** The plugin's only group. Its information stays available after the node is closed. */
-    private final ReplicatedGroup replicated;
-
-    private final Participation participation;
-    private final GroupRaft raft;
-    private final GroupMetrics metrics;
-
-    private FileReplicationNode(
-            RaftPeer listening, Collection<RaftPeer> addresses, RaftGroupId group, OwnedServer owned) {
-        this.listening = listening;
-        this.addresses = addresses;
-        this.owned = owned;
-        this.plugin = owned.plugin;
-        this.replicated = plugin.group(group);
-        GroupParts parts = replicated.parts();
-        this.participation = parts.participation();
-        this.raft = parts.raft;
-        this.metrics = parts.status.metrics;
+    private FileReplicationNode(NodeServer running) {
+        this.running = running;
     }
 
     /** Throws {@link IllegalStateException} if the class path has a version of Ratis that is too old. */
@@ -94,9 +80,9 @@ public final class FileReplicationNode implements AutoCloseable {
      * Starts the server, serving and pulling. If the start fails, the node is closed. Idempotent.
      *
      * <p>Before a bootstrap, the node queries the other listed members, after this method has returned. If one of them
-     * already has the group without this node, then this node takes part in nothing, and {@link #refusal} says why.
-     * Members that do not reply delay the decision by 30 s. If a member has the group with this node, but no leader,
-     * the decision waits for a leader.
+     * already has the group without this node, then this node {@linkplain Builder#setJoining joins} it, or else takes
+     * part in nothing, and {@link #refusal} says why. Members that do not reply delay the decision by 30 s. If a member
+     * has the group with this node, but no leader, the decision waits for a leader.
      *
      * <p>A node whose Raft directory is older than it was does not vote until a leader has brought it up to date. Its
      * status says so.
@@ -104,28 +90,13 @@ public final class FileReplicationNode implements AutoCloseable {
      * @throws IllegalStateException after {@link #close()}, or after a failed start
      */
     public void start() throws IOException {
-        owned.start(this::beforeStart, this::afterStart);
-    }
-
-    private void beforeStart() throws IOException {
-        ServerPorts.requireFree("address", listening.getAddress());
-        // Ratis keeps the first address that it learns of a member, so these must come before the addresses in its log.
-        server().getServerRpc().addRaftPeers(addresses);
-        JvmExit.disable();
-    }
-
-    private void afterStart() throws IOException {
-        raft.beginJoining();
-        LOG.info(
-                "{}: replicates files; listens at {} for Raft and at {} for files",
-                this,
-                listening.getAddress(),
-                listening.getDataStreamAddress());
+        running.start();
     }
 
     /**
      * The reason why this node takes part in nothing, with the way out. Another start with the same settings does not
-     * help. Empty if the node takes part in the group, also after the group has added it, or has not decided yet.
+     * help. Empty if the node takes part in the group, also after the group has added it, is joining it, or has not
+     * decided yet.
      */
     public Optional<String> refusal() {
         return refused().map(Refusal::sentence);
@@ -135,9 +106,9 @@ public final class FileReplicationNode implements AutoCloseable {
      * Why a node takes part in nothing.
      *
      * @param sentence the reason, with the way out
-     * @param canJoin true if only the group does not know the node yet. Then the node can join: build it again without
-     *     members in its group, and with {@link Builder#setJoining}. False: the node has lost its log or a part of it,
-     *     and needs a new id and an empty Raft directory
+     * @param canJoin true if only the group does not know the node yet. Then the node can join: build it again with
+     *     {@link Builder#setJoining}. False: the node has lost its log or a part of it, and needs a new id and an empty
+     *     Raft directory
      * @param details the reason with its code and facts
      */
     public record Refusal(String sentence, boolean canJoin, Problem details) {
@@ -149,40 +120,40 @@ public final class FileReplicationNode implements AutoCloseable {
 
     /** Like {@link #refusal}, for programs. */
     public Optional<Refusal> refused() {
-        Standing standing = participation.standing();
-        return Optional.ofNullable(standing.isRejected() ? standing.problem() : null)
-                .map(why -> new Refusal(why.sentence(), standing.is(Standing.Kind.ABSENT), why));
+        return running.rejection()
+                .flatMap(standing -> Optional.ofNullable(standing.problem())
+                        .map(why -> new Refusal(why.sentence(), standing.is(Standing.Kind.ABSENT), why)));
     }
 
     /** Everything about the group of this node: files, readiness, statistics, pausing. */
     public ReplicatedGroup group() {
-        return replicated;
+        return running.group;
     }
 
     /** The group's files, as seen from this node. Short for {@code group().files()}. */
     public FileReplication files() {
-        return replicated.files();
+        return group().files();
     }
 
     /** The resources that serving uses now. */
     @Internal
     public ServeCapacity.Usage serveUsage() {
-        return plugin.serveUsage();
+        return plugin().serveUsage();
     }
 
     /** See {@link FileReplicationPlugin#limitIncoming}. */
     public void limitIncoming(OptionalLong all, OptionalLong eachPeer) {
-        plugin.limitIncoming(all, eachPeer);
+        group().adjust("incoming", parts -> parts.context.node().incoming.limit(all, eachPeer));
     }
 
     /** See {@link FileReplicationPlugin#limitOutgoing}. */
     public void limitOutgoing(OptionalLong all, OptionalLong eachPeer) {
-        plugin.limitOutgoing(all, eachPeer);
+        group().adjust("outgoing", parts -> parts.context.node().outgoing.limit(all, eachPeer));
     }
 
     /** The metrics in Prometheus's text format 0.0.4. They are also in Ratis's registries. Never blocks. */
     public String prometheusMetrics() {
-        return PrometheusText.of(List.of(metrics));
+        return PrometheusText.of(List.of(group().parts().status.metrics));
     }
 
     /**
@@ -193,7 +164,7 @@ public final class FileReplicationNode implements AutoCloseable {
     @Deprecated
     @Internal
     public BandwidthLimits<NodeId> incoming() {
-        return plugin.incoming();
+        return plugin().incoming();
     }
 
     /**
@@ -204,7 +175,7 @@ public final class FileReplicationNode implements AutoCloseable {
     @Deprecated
     @Internal
     public BandwidthLimits<NodeId> outgoing() {
-        return plugin.outgoing();
+        return plugin().outgoing();
     }
 
     /**
@@ -212,16 +183,16 @@ public final class FileReplicationNode implements AutoCloseable {
      * when the new ids appear here.
      */
     public List<String> secretIds() {
-        return plugin.secretIds();
+        return plugin().secretIds();
     }
 
     FileReplicationPlugin plugin() {
-        return plugin;
+        return running.owned().plugin;
     }
 
-    /** The underlying Ratis server. */
+    /** The underlying Ratis server. A node that {@linkplain Builder#setJoining joins} may replace it. */
     public RaftServer server() {
-        return owned.server;
+        return running.owned().server;
     }
 
     /**
@@ -231,17 +202,25 @@ public final class FileReplicationNode implements AutoCloseable {
      */
     @Override
     public void close() {
-        owned.close();
+        running.close();
     }
 
     /** The prefix of log lines. */
     @Override
     public String toString() {
-        return owned.toString();
+        return running.owned().toString();
     }
 
     /** Collects and checks settings. Not thread-safe. */
     public static final class Builder {
+        private static final Logger LOG = LoggerFactory.getLogger(FileReplicationNode.class);
+
+        private @Nullable Path home;
+        private Map<String, String> keys = Map.of();
+        private @Nullable NodeSettings ofCommand;
+        /** The error for a call that {@link #configure} excludes. */
+        private @Nullable String conflict;
+
         private @Nullable RaftPeer peer;
         private @Nullable RaftGroup group;
         private @Nullable Collection<RaftPeer> addresses;
@@ -262,6 +241,51 @@ public final class FileReplicationNode implements AutoCloseable {
         private Builder() {}
 
         /**
+         * Takes the node's directory and the keys of {@code node.properties}, which mean what they mean for {@code fr
+         * node}. {@link #build()} checks them. No file of settings is read.
+         *
+         * <pre>{@code
+         * builder.configure(Path.of("data"), Map.of(
+         *         "node.peers", "a=a.example:6001:6002, b=b.example:6001:6002, c=c.example:6001:6002",
+         *         "node.join", "true"));
+         * }</pre>
+         *
+         * <p>These settings serve every machine. Without {@code node.id}, the node is the member whose host, or else
+         * whose id, is the name of the machine. In a test, {@code node.machine} sets that name. With {@code node.join},
+         * the node bootstraps the group or {@linkplain #setJoining joins} it. If it also has no {@code node.id}, it
+         * takes a new id after the loss of its Raft log, and replaces its old id in the group 30 s later.
+         *
+         * <p>By default, the directory has {@code files/}, {@code raft/}, the file {@code secret}, which you create,
+         * and the socket for the commands of {@code fr}, which {@link FileReplicationNode#start()} opens. A node that
+         * listens beyond loopback uses TLS from the secret. Keys that begin with {@code file.replication.} or
+         * {@code raft.} work too. {@code node.http} and the keys of {@code node.s3} are rejected, because only
+         * {@code fr node} opens those endpoints.
+         *
+         * <p>{@link #setSecrets} takes precedence over {@code node.secrets}. The other methods for which there is a key
+         * cannot be combined with this one: {@link #setPeer}, {@link #setGroup}, {@link #setAddresses},
+         * {@link #setJoining}, {@link #setStorageRoot}, {@link #setRaftDirectory}, {@link #setClusterName} and
+         * {@link #setProperties}.
+         *
+         * @param directory the base of relative paths
+         * @param settings is copied; replaces the settings of an earlier call
+         */
+        public Builder configure(Path directory, Map<String, String> settings) {
+            Map<String, String> copy = new TreeMap<>();
+            settings.forEach((key, value) ->
+                    copy.put(key, Objects.requireNonNull(value, key).strip()));
+            home = Objects.requireNonNull(directory, "directory");
+            keys = copy;
+            return this;
+        }
+
+        /** Takes the settings of {@code fr node}, which has read them together with those of its endpoints. */
+        @Internal
+        public Builder configure(NodeSettings settings) {
+            ofCommand = settings;
+            return this;
+        }
+
+        /**
          * Sets this node's id and the addresses at which other members reach it: {@code address} for Raft and
          * {@code dataStreamAddress} for files. The node also listens there, unless {@code raft.grpc.server.host} and
          * {@code .port}, or {@code raft.netty.dataStream.host} and {@code .port}, name other addresses.
@@ -271,7 +295,7 @@ public final class FileReplicationNode implements AutoCloseable {
          */
         public Builder setPeer(RaftPeer self) {
             peer = Objects.requireNonNull(self, "peer");
-            return this;
+            return insteadOf(NodeKeys.ID, "setPeer");
         }
 
         /**
@@ -280,7 +304,7 @@ public final class FileReplicationNode implements AutoCloseable {
          */
         public Builder setGroup(RaftGroup members) {
             group = Objects.requireNonNull(members, "group");
-            return this;
+            return insteadOf(NodeKeys.PEERS, "setGroup");
         }
 
         /**
@@ -291,7 +315,7 @@ public final class FileReplicationNode implements AutoCloseable {
          */
         public Builder setAddresses(Collection<RaftPeer> members) {
             addresses = List.copyOf(members);
-            return this;
+            return insteadOf(NodeKeys.PEERS, "setAddresses");
         }
 
         /**
@@ -300,13 +324,13 @@ public final class FileReplicationNode implements AutoCloseable {
          */
         public Builder setStorageRoot(Path directory) {
             storageRoot = Objects.requireNonNull(directory, "storageRoot");
-            return this;
+            return insteadOf(NodeKeys.FILES, "setStorageRoot");
         }
 
         /** Sets the directory for the Raft log and snapshots. */
         public Builder setRaftDirectory(Path directory) {
             raftDirectory = Objects.requireNonNull(directory, "raftDirectory");
-            return this;
+            return insteadOf(NodeKeys.RAFT, "setRaftDirectory");
         }
 
         /** The secret that all members share. */
@@ -329,13 +353,13 @@ public final class FileReplicationNode implements AutoCloseable {
         /** Sets a name that distinguishes clusters with the same secret. Empty by default. */
         public Builder setClusterName(String name) {
             clusterName = Objects.requireNonNull(name, "clusterName");
-            return this;
+            return insteadOf(NodeKeys.CLUSTER, "setClusterName");
         }
 
         /** Sets the settings of Ratis and of {@link FileReplicationConfigKeys}. {@link #build()} copies them. */
         public Builder setProperties(RaftProperties settings) {
             properties = Objects.requireNonNull(settings, "properties");
-            return this;
+            return insteadOf("its keys", "setProperties");
         }
 
         /**
@@ -375,14 +399,20 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         /**
-         * Lets this node join a group that exists already. If {@link #setGroup} has no members, the node sends join
-         * requests to those of {@link #setAddresses}, which add it if it proves the secret. If {@link #setGroup} has
-         * members, they bootstrap the group only after each of them has replied that it has no group yet. A node that
-         * was removed joins again at its next start. Default: an operator or a program adds the node.
+         * Lets this node join a group that exists already. The node sends join requests to the listed members, which
+         * add it if it proves the secret. If {@link #setGroup} has members, they bootstrap the group only after each of
+         * them has replied that it has no group yet. A node that was removed joins again at its next start. A node that
+         * has lost its log keeps its id and stays outside, unless {@link #configure} has chosen the id. Default: an
+         * operator or a program adds the node.
+         *
+         * <p>To join, a node may replace its Ratis server once it has heard from the members. Its
+         * {@link FileReplicationNode#files()}, {@link FileReplicationNode#group()}, followed views, listeners, metrics,
+         * limits and pauses stay valid, and waiting calls continue. A {@link io.filereplication.FileChange} that is
+         * open at that moment, or a put from a channel, fails without effect.
          */
         public Builder setJoining(boolean joining) {
             joins = joining;
-            return this;
+            return insteadOf(NodeKeys.JOIN, "setJoining");
         }
 
         /** Sets how long the bootstrap waits for members that do not reply. */
@@ -399,6 +429,58 @@ public final class FileReplicationNode implements AutoCloseable {
          * @throws IOException if the storage or a port cannot be used
          */
         public FileReplicationNode build() throws IOException {
+            NodeSettings configured = readSettings();
+            if (configured == null) {
+                return new FileReplicationNode(new NodeServer(plan(/* mayChangeId= */ false), null));
+            }
+            Builder filled = filledFrom(configured);
+            filled.secrets = secrets != null ? secrets : configured.readSecrets();
+            configured.prepareDirectories();
+            NodeServer.Socket socket =
+                    new NodeServer.Socket(configured.socket(), configured.groupName(), ofCommand == null);
+            return new FileReplicationNode(new NodeServer(filled.plan(!configured.hasId()), socket));
+        }
+
+        /** Returns null unless this builder was {@linkplain #configure configured}. */
+        private @Nullable NodeSettings readSettings() throws IOException {
+            if (home == null) {
+                return ofCommand;
+            }
+            if (conflict != null) {
+                throw new IllegalArgumentException(conflict);
+            }
+            NodeSettings.requireNoEndpoints(keys);
+            KnownSettings known = new KnownSettings(FileReplicationConfigKeys.class);
+            return NodeSettings.of(home, keys, known, List.of(), LOG::warn);
+        }
+
+        /** Notes the call of a method whose value {@link #configure} takes from {@code key}. */
+        private Builder insteadOf(String key, String method) {
+            conflict = "With configure, the settings replace " + method + ": set " + key + " there";
+            return this;
+        }
+
+        /** Returns a copy of this builder with the values of {@code configured}, except for the secrets. */
+        private Builder filledFrom(NodeSettings configured) {
+            Builder filled = new Builder()
+                    .setPeer(configured.self())
+                    .setGroup(configured.group())
+                    .setAddresses(configured.peers())
+                    .setJoining(configured.joins())
+                    .setStorageRoot(configured.files())
+                    .setRaftDirectory(configured.raft())
+                    .setClusterName(configured.cluster())
+                    .setProperties(configured.properties())
+                    .setParameters(OwnedServer.combined(configured.parameters(), parameters))
+                    .setFilter(filter)
+                    .setCopies(copies)
+                    .setEvents(events)
+                    .setResolver(resolver)
+                    .setBootstrapTimeout(bootstrapTimeout);
+            return hasSecretTls || configured.secretTls() ? filled.tlsFromSecret() : filled;
+        }
+
+        private NodePlan plan(boolean mayChangeId) throws IOException {
             RaftPeer self = FileReplicationPlugin.Builder.given("this node's peer: setPeer", peer);
             RaftGroup members = FileReplicationPlugin.Builder.given("a group: setGroup", group);
             Path storage = FileReplicationPlugin.Builder.given("a directory for files: setStorageRoot", storageRoot);
@@ -412,36 +494,21 @@ public final class FileReplicationNode implements AutoCloseable {
             boolean isTrusted = FileReplicationConfigKeys.insecureNetwork(properties, ignored -> {});
             boolean usesSecretTls =
                     hasSecretTls || ServerPorts.needsSecretTls(listening, properties, parameters, isTrusted);
-            RaftProperties settings = serverProperties(listening, raft);
-            ServerPorts.requireFree(listening, settings, parameters);
-            RaftDirectories.requireNoForeignGroup(raft, members.getGroupId(), settings);
-            Enrollment enrollment = new Enrollment(self, members, joins, bootstrapTimeout, raft.resolve("joining"));
-            FileReplicationPlugin.Builder builder = FileReplicationPlugin.newBuilder()
-                    .setClusterName(clusterName)
-                    .setEnrollment(enrollment)
-                    .addGroup(GroupSettings.of(members.getGroupId(), storage)
+            return new NodePlan(
+                    new Enrollment(self, members, joins, mayChangeId, bootstrapTimeout, raft.resolve("joining")),
+                    GroupSettings.of(members.getGroupId(), storage)
                             .withFilter(filter)
                             .withCopies(copies)
                             .withEvents(events)
                             .withResolver(resolver)
-                            .withAddresses(known));
-            if (ServerPorts.isOnGrpc(settings, parameters)) {
-                builder.shipSnapshots();
-            }
-            if (usesSecretTls) {
-                builder.tlsFromSecret();
-            }
-            if (secrets != null) {
-                builder.setSecrets(secrets);
-            }
-            RaftServer.Builder server = RaftServer.newBuilder()
-                    .setGroup(enrollment.groupOfServer())
-                    .setOption(RaftStorage.StartupOption.RECOVER);
-            RaftGroupId id = members.getGroupId();
-            String name = self.getId() + "@" + id;
-            OwnedServer owned =
-                    new OwnedServer(name, self.getId(), settings, parameters, builder, server, /* groups= */ null);
-            return new FileReplicationNode(listening, known, id, owned);
+                            .withAddresses(known),
+                    listening,
+                    raft,
+                    serverProperties(listening, raft),
+                    parameters,
+                    secrets,
+                    clusterName,
+                    usesSecretTls);
         }
 
         /** Reports what {@link #recover()} would begin with, and changes nothing. Has the same requirements. */
@@ -454,8 +521,8 @@ public final class FileReplicationNode implements AutoCloseable {
          * manifest of this node under a new history, so former members can join only without their logs. Changes that
          * this node never received are lost. Recover one member only, then {@link #build()} it with the same settings.
          *
-         * <p>Needs the peer, the group and both directories, and opens no port. Durable on return. After a crash, the
-         * node starts with either the old or the new log. The old log is moved aside, not deleted.
+         * <p>Needs {@link #configure}, or the peer, the group and both directories. Opens no port. Durable on return.
+         * After a crash, the node starts with either the old or the new log. The old log is moved aside, not deleted.
          *
          * <p>To recover a file group of your own server, create a builder only for this call. Give it {@link #setPeer},
          * {@link #setGroup} with the file group's id, {@link #setStorageRoot}, {@link #setRaftDirectory} with the
@@ -468,6 +535,10 @@ public final class FileReplicationNode implements AutoCloseable {
         }
 
         private RecoveryReport recover(boolean force) throws IOException {
+            NodeSettings configured = readSettings();
+            if (configured != null) {
+                return filledFrom(configured).recover(force);
+            }
             try (Survivor survivor = survivor()) {
                 return new RecoveryReport(
                         survivor.recover(filter, RaftServerConfigKeys.Log.Appender.bufferByteLimit(properties), force));

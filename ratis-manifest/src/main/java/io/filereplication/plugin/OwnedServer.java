@@ -41,7 +41,7 @@ import org.slf4j.LoggerFactory;
 final class OwnedServer {
     private static final Logger LOG = LoggerFactory.getLogger(OwnedServer.class);
     /** Ratis may wait for a disk for ever. */
-    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
+    static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration CLOSE_POLL = Duration.ofMillis(100);
 
@@ -112,12 +112,18 @@ final class OwnedServer {
      * parameters.
      */
     private static Parameters ownParameters(Parameters given) {
+        return combined(new Parameters(), given);
+    }
+
+    /** Returns new parameters that fall back on {@code first}, and then on {@code second}. */
+    static Parameters combined(Parameters first, Parameters second) {
         return new Parameters() {
             @Override
             @SuppressWarnings("NullAway") // Ratis uses null for "not set".
             public <T> T get(String key, Class<T> type) {
                 T own = super.get(key, type);
-                return own != null ? own : given.get(key, type);
+                own = own != null ? own : first.get(key, type);
+                return own != null ? own : second.get(key, type);
             }
         };
     }

@@ -11,28 +11,22 @@ import io.filereplication.StorageException;
 import io.filereplication.client.LocalFileReplication;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
-import io.filereplication.membership.LogIdentity;
-import io.filereplication.membership.Participation;
-import io.filereplication.membership.RaftMembership;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.pull.Puller;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.FileServer;
 import io.filereplication.serve.ServeStats;
-import io.filereplication.status.DiskProbe;
 import io.filereplication.status.MemberAnswer;
-import io.filereplication.status.MemberRequests;
 import io.filereplication.status.Members;
-import io.filereplication.status.NodeHealth;
 import io.filereplication.status.NodeStatus;
 import io.filereplication.status.RaftHealth;
 import io.filereplication.store.LocalFiles.Surplus;
 import io.filereplication.store.LocalFiles.Unregistrable;
 import io.filereplication.time.Callbacks;
-import io.filereplication.upgrade.FormatUpgrade;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -63,43 +57,46 @@ public final class ReplicatedGroup {
     private static final Duration LISTENER_TIMEOUT = Duration.ofSeconds(2);
 
     private final RaftGroupId id;
-    private final GroupParts parts;
-    private final GroupContext context;
-    private final LocalFileReplication replication;
-    private final Puller puller;
-    private final FileServer fileServer;
-    private final RaftMembership membership;
-    private final Participation participation;
-    private final LogIdentity histories;
-    private final RaftHealth ratis;
-    private final NodeHealth health;
-    private final GroupStatus status;
-    private final MemberRequests requests;
-    private final FormatUpgrade upgrade;
-    private final DiskProbe disks;
-
     /** The application's group that this group is beside, or else {@link #id}. */
     private final RaftGroupId owner;
 
+    private final FileReplication files;
+    /** The program's adjustments by their subjects, which {@link #moveTo} repeats. Guarded by itself. */
+    private final Map<Object, Consumer<GroupParts>> adjustments = new LinkedHashMap<>();
+
+    private volatile GroupParts parts;
+    /** Hides the state of the parts while a node replaces them, and after that has failed. */
+    private volatile RaftHealth.@Nullable Problem nodeProblem;
+
     ReplicatedGroup(GroupParts parts, RaftGroupId owner) {
-        GroupFiles files = parts.files;
-        GroupRaft raft = parts.raft;
+        this(parts, owner, parts.files.replication);
+    }
+
+    ReplicatedGroup(GroupParts parts, RaftGroupId owner, FileReplication files) {
+        this.id = parts.settings().group();
         this.owner = owner;
+        this.files = files;
         this.parts = parts;
-        this.context = parts.context;
-        this.id = context.settings().group();
-        this.replication = files.replication;
-        this.puller = files.puller;
-        this.fileServer = files.fileServer;
-        this.membership = raft.members;
-        this.participation = raft.participation;
-        this.histories = raft.histories();
-        this.ratis = raft.ratis;
-        this.health = raft.health;
-        this.status = parts.status;
-        this.requests = parts.requests;
-        this.upgrade = parts.upgrade;
-        this.disks = parts.disks;
+    }
+
+    /** Applies {@code adjustment}, which must not block, to the present parts and to all later ones. */
+    void adjust(Object subject, Consumer<GroupParts> adjustment) {
+        synchronized (adjustments) {
+            adjustment.accept(parts);
+            adjustments.put(subject, adjustment);
+        }
+    }
+
+    /** Continues with the parts of a node's next server, which has not started yet. */
+    void moveTo(GroupParts next) {
+        synchronized (adjustments) {
+            adjustments.values().forEach(adjustment -> adjustment.accept(next));
+            parts = next;
+        }
+    }
+
+    void setNodeProblem(RaftHealth.@Nullable Problem problem) {
+        nodeProblem = problem;
     }
 
     public RaftGroupId id() {
@@ -108,16 +105,20 @@ public final class ReplicatedGroup {
 
     /** The group's files, as seen from this node. */
     public FileReplication files() {
-        return replication;
+        return files;
     }
 
-    /** The same object as {@link #files}, with the further methods that the commands need. */
+    /** The present implementation of {@link #files}, with the further methods that the commands need. */
     @Internal
     public LocalFileReplication localFiles() {
-        return replication;
+        return parts.files.replication;
     }
 
-    /** This node's manifest. {@link Manifest#addListener} reports its changes. */
+    /**
+     * This node's manifest. {@link Manifest#addListener} reports its changes. A node that
+     * {@linkplain FileReplicationNode.Builder#setJoining joins} may get another manifest, which takes over the
+     * listeners.
+     */
     public Manifest manifest() {
         return parts.manifest;
     }
@@ -128,7 +129,7 @@ public final class ReplicatedGroup {
      * query of the application itself. Never blocks.
      */
     public Optional<ByteString> answer(ByteString request) {
-        return requests.handle(request);
+        return parts.requests.handle(request);
     }
 
     /**
@@ -136,7 +137,7 @@ public final class ReplicatedGroup {
      * state machine contains the manifest, it calls this method from {@code notifyLogFailed}. Never blocks.
      */
     public void logFailed(Throwable cause) {
-        ratis.logFailed(cause);
+        parts.raft.ratis.logFailed(cause);
     }
 
     /**
@@ -149,7 +150,7 @@ public final class ReplicatedGroup {
      * old build again. You also need this call if your state machine does not pass stale reads to {@link #answer}.
      */
     public void forceFirstEntry() {
-        participation.forceFirstEntry();
+        parts.raft.participation.forceFirstEntry();
     }
 
     GroupParts parts() {
@@ -163,7 +164,7 @@ public final class ReplicatedGroup {
      * {@link io.filereplication.FileEvents#onReadinessChanged} reports changes.
      */
     public boolean fullyCaughtUp() {
-        return puller.fullyCaughtUp();
+        return parts.files.puller.fullyCaughtUp();
     }
 
     /**
@@ -171,7 +172,7 @@ public final class ReplicatedGroup {
      * no lock.
      */
     public boolean catchUpCompleted() {
-        return puller.catchUpCompleted();
+        return parts.files.puller.catchUpCompleted();
     }
 
     /**
@@ -179,12 +180,12 @@ public final class ReplicatedGroup {
      * lock.
      */
     public long caughtUpIndex() {
-        return puller.caughtUpIndex();
+        return parts.files.puller.caughtUpIndex();
     }
 
     /** Up to {@code limit} files that no member has, according to the replies of all members. */
     public List<FileVersion> unavailable(int limit) {
-        return puller.unavailable(limit);
+        return parts.files.puller.unavailable(limit);
     }
 
     /**
@@ -192,7 +193,7 @@ public final class ReplicatedGroup {
      * once, for example after you have freed disk space. Never blocks.
      */
     public void runCatchUp() {
-        puller.runCatchUp();
+        parts.files.puller.runCatchUp();
     }
 
     /**
@@ -200,12 +201,12 @@ public final class ReplicatedGroup {
      * files are still removed. Never blocks.
      */
     public void pausePulling() {
-        puller.pause();
+        adjust(Puller.class, each -> each.files.puller.pause());
     }
 
     /** Ends {@link #pausePulling}, also after {@link #drain}. Never blocks. */
     public void resumePulling() {
-        puller.resume();
+        adjust(Puller.class, each -> each.files.puller.resume());
     }
 
     /**
@@ -213,22 +214,22 @@ public final class ReplicatedGroup {
      * blocks.
      */
     public void pauseServing() {
-        fileServer.pause();
+        adjust(FileServer.class, each -> each.files.fileServer.pause());
     }
 
     /** Ends {@link #pauseServing}, also after {@link #drain}. Never blocks. */
     public void resumeServing() {
-        fileServer.resume();
+        adjust(FileServer.class, each -> each.files.fileServer.resume());
     }
 
     /** The current numbers of pulling: missing files, running pulls, failures. */
     public PullerStats pullStats() {
-        return puller.stats();
+        return parts.files.puller.stats();
     }
 
     /** The current numbers of this node's responses to its peers. */
     public ServeStats serveStats() {
-        return fileServer.stats();
+        return parts.files.fileServer.stats();
     }
 
     /**
@@ -251,7 +252,7 @@ public final class ReplicatedGroup {
      */
     @Deprecated
     public Puller puller() {
-        return puller;
+        return parts.files.puller;
     }
 
     /**
@@ -262,7 +263,7 @@ public final class ReplicatedGroup {
     @Deprecated
     @Internal
     public FileServer fileServer() {
-        return fileServer;
+        return parts.files.fileServer;
     }
 
     /**
@@ -274,7 +275,7 @@ public final class ReplicatedGroup {
     @Deprecated
     @Internal
     public GroupMetrics metrics() {
-        return status.metrics;
+        return parts.status.metrics;
     }
 
     /**
@@ -292,12 +293,13 @@ public final class ReplicatedGroup {
     public void addProblemSource(Problem.Code code, Supplier<Optional<String>> source) {
         Objects.requireNonNull(code, "code");
         Objects.requireNonNull(source, "source");
-        status.addProblemSource(() -> source.get().map(code::problem));
+        Supplier<Optional<Problem>> coded = () -> source.get().map(code::problem);
+        adjust(coded, each -> each.status.addProblemSource(coded));
     }
 
     /** The status of this node and of the other members, each as reported by the member itself. */
     public Members members() {
-        return status.members;
+        return parts.status.members;
     }
 
     /**
@@ -305,14 +307,14 @@ public final class ReplicatedGroup {
      * here.
      */
     public boolean hasOtherHistory(NodeId member) {
-        return histories.isOther(member);
+        return parts.raft.histories().isOther(member);
     }
 
     /**
      * How long ago the member last replied to a request of this process, to within ten seconds. Empty if it never did.
      */
     public Optional<Duration> sinceAnswer(NodeId member) {
-        return histories.sinceResponse(member);
+        return parts.raft.histories().sinceResponse(member);
     }
 
     /**
@@ -320,7 +322,7 @@ public final class ReplicatedGroup {
      * Empty while this node does not serve the group.
      */
     public List<RaftPeer> peers(RaftPeerRole role) {
-        return membership.peers(role);
+        return parts.raft.members.peers(role);
     }
 
     /** Begins a change that adds or removes a member and keeps every file safe. */
@@ -385,7 +387,7 @@ public final class ReplicatedGroup {
      *     the entry
      */
     public int enableNewestFormat() throws IOException, InterruptedException {
-        return upgrade.enableNow(absentListeners());
+        return parts.upgrade.enableNow(absentListeners());
     }
 
     private Set<NodeId> absentListeners() {
@@ -416,8 +418,8 @@ public final class ReplicatedGroup {
      * Completes when this node has applied everything that is committed now and has recorded the confirmation.
      */
     public CompletableFuture<Void> acceptManifestAsync() {
-        Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(disks::acceptRoot, CompletionException::new);
-        Callbacks callbacks = context.callbacks();
+        Runnable acceptRoot = () -> JavaUtils.runAsUnchecked(parts.disks::acceptRoot, CompletionException::new);
+        Callbacks callbacks = parts.context.callbacks();
         CompletableFuture<Void> accepted =
                 Callbacks.forPlugin(localFiles().acceptManifestAsync()).thenRunAsync(acceptRoot, callbacks.own());
         return callbacks.handOver(accepted, done -> null);
@@ -446,7 +448,10 @@ public final class ReplicatedGroup {
      * root that has vanished.
      */
     public Optional<RaftHealth.Problem> raftProblem() {
-        return ratis.problem().or(() -> health.diskProblem().filter(RaftHealth.Problem::needsRestart));
+        GroupRaft raft = parts.raft; // first, because the node's problem lasts until new parts have started
+        return Optional.ofNullable(nodeProblem)
+                .or(raft.ratis::problem)
+                .or(() -> raft.health.diskProblem().filter(RaftHealth.Problem::needsRestart));
     }
 
     /**
@@ -458,7 +463,7 @@ public final class ReplicatedGroup {
      * @return true if everything has finished; otherwise the rest is resumed or repeated after the next start
      */
     public boolean drain(Duration timeout) throws InterruptedException {
-        return localFiles().drain(fileServer, timeout);
+        return localFiles().drain(parts.files.fileServer, timeout);
     }
 
     /**
@@ -470,8 +475,19 @@ public final class ReplicatedGroup {
      * @return false if the socket cannot be opened. A warning in the log has the reason
      */
     public boolean openControlSocket(Path directory) {
-        return ControlDirectory.open(Objects.requireNonNull(directory, "directory"), this, context, owner)
-                .filter(parts::closeFirst)
+        Objects.requireNonNull(directory, "directory");
+        GroupParts present = parts;
+        adjust(directory, each -> {
+            if (!each.equals(present)) {
+                each.context.scheduler().executeSoon(() -> openControlSocket(directory, each));
+            }
+        });
+        return openControlSocket(directory, present);
+    }
+
+    private boolean openControlSocket(Path directory, GroupParts target) {
+        return ControlDirectory.open(directory, this, target.context, owner)
+                .filter(target::closeFirst)
                 .isPresent();
     }
 

@@ -127,6 +127,8 @@ public final class Writer implements AutoCloseable {
     private boolean closed;
     private boolean expiring;
 
+    private volatile boolean hasSuccessor;
+
     /** Appends entries to the Raft log. */
     @FunctionalInterface
     public interface Log {
@@ -481,9 +483,17 @@ public final class Writer implements AutoCloseable {
         return new ChangeRefusedException(reason, why, Map.of());
     }
 
+    /** With true, the calls that {@link #close} fails do not report a closed node, because the node continues. */
+    public void setHasSuccessor(boolean continues) {
+        hasSuccessor = continues;
+    }
+
     private ChangeRefusedException ended() {
-        return session.isReplaced()
-                ? rejected(Reason.REPLACED, "A newer process of node " + self + " has taken over. Stop this process")
+        if (session.isReplaced()) {
+            return rejected(Reason.REPLACED, "A newer process of node " + self + " has taken over. Stop this process");
+        }
+        return hasSuccessor
+                ? rejected(Reason.NOT_SENT, "Node " + self + " has restarted its server to join the group: try again")
                 : rejected(Reason.CLOSED, "Node " + self + " is closed, or has removed this group");
     }
 

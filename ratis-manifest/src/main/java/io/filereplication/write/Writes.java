@@ -9,6 +9,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.Problem;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
+import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.nio.channels.ReadableByteChannel;
@@ -257,6 +258,21 @@ public abstract class Writes implements FileReplication, AutoCloseable {
             node.writer().rejectWhile(standstill);
             abortCalls();
         });
+    }
+
+    /** See {@link Writer#setHasSuccessor}. */
+    public void setHasSuccessor(boolean continues) {
+        node.writer().setHasSuccessor(continues);
+    }
+
+    /** Completes the application's futures. */
+    public Callbacks callbacks() {
+        return node.callbacks();
+    }
+
+    /** Returns true once this server has been a working member of the group. Its node then never replaces it. */
+    public boolean hasTakenPart() {
+        return node.writer().opened().isDone() && !node.writer().opened().isCompletedExceptionally();
     }
 
     private void abortCalls() {

@@ -7,10 +7,10 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.client.InMemoryFileReplication;
+import io.filereplication.config.NodeKeys;
 import io.filereplication.manifest.LogEntries;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
@@ -69,7 +69,7 @@ class CommandLineTest {
     static void startNode() throws Exception {
         assertThat(run("secret", "generate", home.resolve("secret").toString()).code())
                 .isZero();
-        node = RunningNode.start(NodeSettings.of(home, settings()));
+        node = RunningNode.start(ProcessSettings.of(home, settings()));
         await("the node is ready")
                 .atMost(TIMEOUT)
                 .until(() -> run("status", "--check", "--dir", home.toString()).code() == 0);
@@ -388,7 +388,7 @@ class CommandLineTest {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         int code;
-        try (RunningNode watched = RunningNode.start(NodeSettings.of(other, settings()))) {
+        try (RunningNode watched = RunningNode.start(ProcessSettings.of(other, settings()))) {
             OutputStream shown = new FilterOutputStream(out) {
                 @Override
                 public void flush() throws IOException {

@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.cli.console.Streams;
+import io.filereplication.config.NodeKeys;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.testing.FreePorts;
@@ -194,7 +194,7 @@ class ReleasedCommandsTest {
 
     private RunningNode start(String id, String peers, String join) throws Exception {
         Path directory = Files.createDirectories(home.resolve(id));
-        return RunningNode.start(NodeSettings.of(
+        return RunningNode.start(ProcessSettings.of(
                 directory,
                 Map.of(
                         NodeKeys.ID,

@@ -3,9 +3,9 @@ package io.filereplication.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.config.NodeKeys;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.s3.Call;
 import io.filereplication.testing.FreePorts;
@@ -42,7 +42,7 @@ class S3CommandsTest {
                 .succeeds();
         keys = Files.writeString(Files.createTempFile(home, "keys", ""), KEYS);
         port = FreePorts.next();
-        node = RunningNode.start(NodeSettings.of(
+        node = RunningNode.start(ProcessSettings.of(
                 home,
                 Map.of(
                         NodeKeys.ID,
@@ -50,7 +50,7 @@ class S3CommandsTest {
                         NodeKeys.PEERS,
                         "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
                         NodeKeys.HTTP,
-                        NodeSettings.OFF,
+                        ProcessSettings.OFF,
                         NodeKeys.S3,
                         "127.0.0.1:" + port,
                         NodeKeys.S3_KEYS,

@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
 import static org.awaitility.Awaitility.await;
 
+import io.filereplication.config.NodeKeys;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ControlSocket;
 import io.filereplication.node.control.ExitCode;
@@ -50,7 +50,7 @@ class TreeCommandsTest {
     static void startNode() throws Exception {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
                 .succeeds();
-        node = RunningNode.start(NodeSettings.of(
+        node = RunningNode.start(ProcessSettings.of(
                 home,
                 Map.of(
                         NodeKeys.ID,
@@ -58,7 +58,7 @@ class TreeCommandsTest {
                         NodeKeys.PEERS,
                         "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
                         NodeKeys.HTTP,
-                        NodeSettings.OFF)));
+                        ProcessSettings.OFF)));
         await("the node is ready")
                 .atMost(TIMEOUT)
                 .until(() -> ask("status", "--check").code() == 0);

@@ -3,12 +3,13 @@ package io.filereplication.compatibility;
 import static io.filereplication.compatibility.ReleasedList.assertStillHasAll;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.NodeSettings;
 import io.filereplication.metrics.Catalogue;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.Metric;
 import io.filereplication.metrics.PrometheusText;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.config.S3Settings;
 import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.lang.reflect.Field;
@@ -56,11 +57,12 @@ class ReleasedNamesTest {
     /** The values in a node that has only the settings that it needs. Its directory is {@code /DIR}. */
     private static Map<String, Object> nodeDefaults() throws Exception {
         Map<String, String> needed = new HashMap<>(Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, "n1=127.0.0.1:6001:6002"));
-        NodeSettings settings = NodeSettings.of(Path.of("/DIR"), needed);
-        assertThat(settings.http()).isNotNull();
-        assertThat(settings.s3()).isNull();
+        ProcessSettings process = ProcessSettings.of(Path.of("/DIR"), needed);
+        NodeSettings settings = process.node();
+        assertThat(process.http()).isNotNull();
+        assertThat(process.s3()).isNull();
         needed.put(NodeKeys.S3, "127.0.0.1:9000");
-        S3Settings s3 = NodeSettings.of(Path.of("/DIR"), needed).s3();
+        S3Settings s3 = ProcessSettings.of(Path.of("/DIR"), needed).s3();
         Map<String, Object> defaults = new HashMap<>(Map.of(
                 NodeKeys.GROUP,
                 settings.group().getGroupId().getUuid(),
@@ -77,8 +79,8 @@ class ReleasedNamesTest {
                 NodeKeys.SOCKET,
                 settings.socket(),
                 NodeKeys.HTTP,
-                settings.http().getAddress().getHostAddress() + ":"
-                        + settings.http().getPort()));
+                process.http().getAddress().getHostAddress() + ":"
+                        + process.http().getPort()));
         defaults.put(NodeKeys.ROLE, settings.self().getStartupRole() == RaftPeerRole.LISTENER ? "listener" : "voter");
         defaults.put(NodeKeys.S3_KEYS, s3.keys());
         defaults.put(NodeKeys.S3_INSECURE, s3.isInsecure());

@@ -87,7 +87,7 @@ final class ParticipationTest {
 
     private static Enrollment enrollment(RaftPeer self, RaftPeer... listed) {
         return new Enrollment(
-                self, RaftGroup.valueOf(GROUP, listed), false, Enrollment.DEFAULT_TIMEOUT, Path.of("unused"));
+                self, RaftGroup.valueOf(GROUP, listed), false, false, Enrollment.DEFAULT_TIMEOUT, Path.of("unused"));
     }
 
     @BeforeEach

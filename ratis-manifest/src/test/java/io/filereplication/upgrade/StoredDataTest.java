@@ -10,10 +10,10 @@ import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
 import io.filereplication.cli.Said;
+import io.filereplication.config.NodeKeys;
 import io.filereplication.disk.Names;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.s3.Call;
 import io.filereplication.testing.FreePorts;
 import java.io.StringReader;
@@ -461,9 +461,17 @@ class StoredDataTest {
 
     private RunningNode start(String id, boolean servesS3) throws Exception {
         String address = servesS3 ? "127.0.0.1:" + s3.getPort() : "";
-        return RunningNode.start(NodeSettings.of(
+        return RunningNode.start(ProcessSettings.of(
                 home.resolve(id),
-                Map.of(NodeKeys.ID, id, NodeKeys.PEERS, PEERS, NodeKeys.HTTP, NodeSettings.OFF, NodeKeys.S3, address)));
+                Map.of(
+                        NodeKeys.ID,
+                        id,
+                        NodeKeys.PEERS,
+                        PEERS,
+                        NodeKeys.HTTP,
+                        ProcessSettings.OFF,
+                        NodeKeys.S3,
+                        address)));
     }
 
     /** The node has no id in its settings. Its list has the name of this machine in its place. */
@@ -473,9 +481,9 @@ class StoredDataTest {
             machine = InetAddress.getLocalHost().getHostName();
         }
         String peers = PEERS.replace(listed + "=", machine + "=");
-        return RunningNode.start(NodeSettings.of(
+        return RunningNode.start(ProcessSettings.of(
                 home.resolve(listed),
-                Map.of(NodeKeys.JOIN, "true", NodeKeys.PEERS, peers, NodeKeys.HTTP, NodeSettings.OFF)));
+                Map.of(NodeKeys.JOIN, "true", NodeKeys.PEERS, peers, NodeKeys.HTTP, ProcessSettings.OFF)));
     }
 
     private static List<String> paths(List<JsonObject> entries) {

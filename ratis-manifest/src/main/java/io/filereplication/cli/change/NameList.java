@@ -3,7 +3,7 @@ package io.filereplication.cli.change;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.Spool.Sink;
-import io.filereplication.node.config.SettingText;
+import io.filereplication.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;

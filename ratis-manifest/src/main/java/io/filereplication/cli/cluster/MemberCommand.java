@@ -2,7 +2,7 @@ package io.filereplication.cli.cluster;
 
 import io.filereplication.cli.console.Streams;
 import io.filereplication.cli.session.ControlCommand;
-import io.filereplication.node.config.PeerText;
+import io.filereplication.config.PeerText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.proto.ControlProtocol.EnableFormatProto;
 import io.filereplication.node.control.proto.ControlProtocol.JoinProto;

@@ -4,7 +4,7 @@ import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.Streams;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.NodeProperties;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -14,6 +14,9 @@ import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.netty.util.NetUtil;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -47,58 +50,48 @@ public final class NodeCommand implements Callable<Integer> {
     @Override
     public Integer call() throws CommandFailure, InterruptedException {
         ArgumentCheck.requireUtf8Locale();
-        NodeSettings settings = options.settings();
+        ProcessSettings settings = options.settings();
         Termination.listen(terminated::countDown);
-        for (NodeSettings next = settings; next != null; next = run(next)) {
-            settings = next;
+        RaftPeerId id;
+        try (RunningNode running = RunningNode.start(settings)) {
+            id = serve(running, settings.node().self());
         }
-        streams.result(settings.self().getId() + " has stopped");
+        streams.result(id + " has stopped");
         return ExitCode.OK.number();
     }
 
-    /**
-     * Runs a node. Returns null after a termination signal, or the settings with which the node must join its group.
-     */
-    private @Nullable NodeSettings run(NodeSettings settings) throws CommandFailure, InterruptedException {
-        Optional<FileReplicationNode.Refusal> refusal = serve(settings);
-        if (refusal.isEmpty()) {
-            return null;
+    /** Watches the node until a termination signal, and returns its last id. */
+    private RaftPeerId serve(RunningNode running, RaftPeer self) throws CommandFailure, InterruptedException {
+        FileReplicationNode node = running.node();
+        RaftServer server = node.server();
+        printAddresses(server.getId(), self, running.http());
+        while (!terminated.await(1, TimeUnit.SECONDS)) {
+            RaftServer next = node.server();
+            if (!next.equals(server)) {
+                streams.result("The group exists already: " + server.getId() + " joins it"
+                        + (next.getId().equals(server.getId())
+                                ? ""
+                                : " as " + next.getId() + ", because it has lost its log"));
+                printAddresses(next.getId(), self, running.http());
+                server = next;
+            }
+            Optional<FileReplicationNode.Refusal> refusal = node.refused();
+            if (refusal.isPresent()) {
+                throw ExitCode.USAGE.because(
+                        Advice.added(refusal.get().details()).toString());
+            }
+            Optional<String> reason = running.needsRestart();
+            if (reason.isPresent()) {
+                throw ExitCode.FAILED.because(server.getId() + " has ended: " + reason.get());
+            }
         }
-        boolean canJoin = refusal.get().canJoin();
-        NodeSettings next = settings.next(canJoin);
-        if (next == null) {
-            throw ExitCode.USAGE.because(Advice.added(refusal.get().details()).toString());
-        }
-        streams.result("The group exists already: " + settings.self().getId() + " joins it"
-                + (canJoin ? "" : " as " + next.self().getId() + ", because it has lost its log"));
-        return next;
+        return node.server().getId();
     }
 
-    /**
-     * Runs a node until a termination signal, or until the node must stay out of its group. The node is closed on
-     * return.
-     */
-    private Optional<FileReplicationNode.Refusal> serve(NodeSettings settings)
-            throws CommandFailure, InterruptedException {
-        try (RunningNode node = RunningNode.start(settings)) {
-            InetSocketAddress address = node.http();
-            streams.result(settings.self().getId() + " is up: Raft at "
-                    + settings.self().getAddress() + ", files at "
-                    + settings.self().getDataStreamAddress()
-                    + (address == null ? "" : ", HTTP at " + NetUtil.toSocketAddressString(address))
-                    + ", commands with --dir " + options.directory());
-            streams.out().flush();
-            while (!terminated.await(1, TimeUnit.SECONDS)) {
-                Optional<FileReplicationNode.Refusal> refusal = node.node().refused();
-                if (refusal.isPresent()) {
-                    return refusal;
-                }
-                Optional<String> reason = node.needsRestart();
-                if (reason.isPresent()) {
-                    throw ExitCode.FAILED.because(settings.self().getId() + " has ended: " + reason.get());
-                }
-            }
-            return Optional.empty();
-        }
+    private void printAddresses(RaftPeerId id, RaftPeer self, @Nullable InetSocketAddress http) {
+        streams.result(id + " is up: Raft at " + self.getAddress() + ", files at " + self.getDataStreamAddress()
+                + (http == null ? "" : ", HTTP at " + NetUtil.toSocketAddressString(http))
+                + ", commands with --dir " + options.directory());
+        streams.out().flush();
     }
 }

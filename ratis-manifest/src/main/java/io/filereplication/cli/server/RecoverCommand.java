@@ -5,10 +5,11 @@ import io.filereplication.cli.console.ArgumentCheck;
 import io.filereplication.cli.console.OutputOption;
 import io.filereplication.cli.console.Paths;
 import io.filereplication.cli.console.Streams;
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.NodeSettings;
 import io.filereplication.manifest.RaftDirectory;
-import io.filereplication.node.config.NodeKeys;
 import io.filereplication.node.config.NodeProperties;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.Advice;
 import io.filereplication.node.control.Amounts;
 import io.filereplication.node.control.CommandFailure;
@@ -92,7 +93,8 @@ public final class RecoverCommand implements Callable<Integer> {
         RecoveryReport report;
         String ofOthers;
         if (values.containsKey(NodeKeys.PEERS) || !Files.exists(description)) {
-            NodeSettings settings = NodeSettings.of(options.directory(), values);
+            NodeSettings settings =
+                    ProcessSettings.of(options.directory(), values).node();
             id = settings.self().getId().toString();
             report = recover(
                     settings.self(), settings.group(), settings.files(), settings.raft(), settings.properties());

@@ -1,10 +1,11 @@
 package io.filereplication.cli.server;
 
 import io.filereplication.cli.session.DirectoryOption;
-import io.filereplication.node.config.NodeKeys;
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.NodeSettings;
+import io.filereplication.config.SettingText;
 import io.filereplication.node.config.NodeProperties;
-import io.filereplication.node.config.NodeSettings;
-import io.filereplication.node.config.SettingText;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.CommandFailure;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -68,8 +69,8 @@ final class SettingsOptions {
         return directory.path;
     }
 
-    NodeSettings settings() throws CommandFailure {
-        return NodeSettings.of(directory.path, values());
+    ProcessSettings settings() throws CommandFailure {
+        return ProcessSettings.of(directory.path, values());
     }
 
     /** Returns the settings of the file, overridden by the options. */

@@ -1,7 +1,7 @@
 package io.filereplication.cli.session;
 
-import io.filereplication.node.config.SettingText;
-import io.filereplication.node.control.CommandFailure;
+import io.filereplication.config.SettingException;
+import io.filereplication.config.SettingText;
 import java.nio.file.Path;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.Option;
@@ -23,7 +23,7 @@ public final class DirectoryOption {
         public Path convert(String text) {
             try {
                 return SettingText.path(Path.of(""), "--dir", text);
-            } catch (CommandFailure e) {
+            } catch (SettingException e) {
                 throw new TypeConversionException(e.getMessage());
             }
         }

@@ -1,8 +1,8 @@
 package io.filereplication.cli.session;
 
-import io.filereplication.node.config.NodeKeys;
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.SettingText;
 import io.filereplication.node.config.NodeProperties;
-import io.filereplication.node.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ControlClient.Replies;

@@ -1,6 +1,6 @@
 package io.filereplication.cli.sync;
 
-import io.filereplication.node.config.SettingText;
+import io.filereplication.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -42,7 +42,7 @@ final class TreeOptions {
 
     /** Returns null if nothing shall be remembered, or if the user has no home directory. */
     @Nullable
-    Path cacheDirectory() throws CommandFailure {
+    Path cacheDirectory() {
         if (cache != null) {
             return cache.equals(OFF)
                     ? null

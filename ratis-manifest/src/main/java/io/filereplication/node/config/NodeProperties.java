@@ -1,5 +1,7 @@
 package io.filereplication.node.config;
 
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
@@ -106,15 +108,17 @@ public final class NodeProperties {
         boolean hasComment = COMMENT.matcher(key.equals(NodeKeys.PEERS) ? value.replace(';', ',') : value)
                 .find();
         // The warning shows no part of the value, because a comment may have a password.
-        if (hasComment && KnownSettings.has(key) && plain.equals(SettingText.trimmed(value))) {
+        if (hasComment && ProcessSettings.KNOWN.has(key) && plain.equals(SettingText.trimmed(value))) {
             warnings.accept(key + " in " + where + " seems to end with a comment, which counts as a part of the value:"
                     + " move it to a line of its own. If a directory already has this name, stop the node and rename"
                     + " the directory too. The name of an existing group or cluster must stay as it is");
         }
-        if (KnownSettings.preset(key) instanceof TimeDuration preset && plain.matches("0*+\\d{1,18}")) {
+        if (ProcessSettings.KNOWN.preset(key) instanceof TimeDuration preset && plain.matches("0*+\\d{1,18}")) {
             TimeDuration meant = TimeDuration.valueOf(plain, preset.getUnit());
             warnings.accept(key + " in " + where + " has no unit, so it means " + meant + ": add s, min or day");
-            value = KnownSettings.isOfReplication(key) ? meant.toString() : value; // the plugin would warn again
+            value = ProcessSettings.KNOWN.isOfReplication(key)
+                    ? meant.toString()
+                    : value; // the plugin would warn again
         }
         if (key.equals(NodeKeys.PEERS)) {
             values.merge(key, value, (before, more) -> before + "\n" + more);

@@ -1,6 +1,9 @@
 package io.filereplication.node.config;
 
 import io.filereplication.FileReplication;
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.NodeSettings;
+import io.filereplication.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.s3.S3Endpoint;
@@ -29,7 +32,8 @@ public record S3Settings(
     static @Nullable S3Settings of(Path home, Map<String, String> values, Consumer<String> warnings)
             throws CommandFailure {
         String typed = NodeKeys.value(values, NodeKeys.S3);
-        InetSocketAddress address = typed.isBlank() ? null : NodeSettings.address(NodeKeys.S3, typed, "127.0.0.1:9000");
+        InetSocketAddress address =
+                typed.isBlank() ? null : ProcessSettings.address(NodeKeys.S3, typed, "127.0.0.1:9000");
         if (address == null) {
             return null;
         }
@@ -53,9 +57,13 @@ public record S3Settings(
     }
 
     private static @Nullable Path optionalPath(
-            Path home, Map<String, String> values, String key, Consumer<String> warnings) throws CommandFailure {
+            Path home, Map<String, String> values, String key, Consumer<String> warnings) {
         String text = NodeKeys.value(values, key);
         return text.isBlank() ? null : SettingText.path(home, key, text, warnings);
+    }
+
+    List<Path> keyFiles() {
+        return tlsKey == null ? List.of(keys) : List.of(keys, tlsKey);
     }
 
     /** Returns the builder of an endpoint with these settings. */

@@ -1,7 +1,3 @@
-/**
- * The settings of a stand-alone node: its properties file, its peers and its id.
- *
- * <p><b>Invariant:</b> a bad setting fails before anything starts, with a message that names the setting and its value.
- */
+/** The settings that only a node process has: its properties file, its HTTP address and its S3 endpoint. */
 @org.jspecify.annotations.NullMarked
 package io.filereplication.node.config;

@@ -2,6 +2,7 @@ package io.filereplication.node.control;
 
 import static java.nio.file.attribute.PosixFilePermission.GROUP_WRITE;
 
+import io.filereplication.config.NodeKeys;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
 import io.filereplication.node.control.proto.ControlProtocol.FailureProto;
@@ -27,7 +28,7 @@ import org.slf4j.LoggerFactory;
 /** The Unix-domain socket through which commands reach a node: its access rules, and both ends of a connection. */
 public final class ControlSocket {
     /** The default name of the socket in a node's directory. */
-    public static final String DEFAULT_NAME = "control.socket";
+    public static final String DEFAULT_NAME = NodeKeys.SOCKET_NAME;
 
     private static final Set<PosixFilePermission> OWNER_ONLY = PosixFilePermissions.fromString("rw-------");
     private static final String ROOT = "root";

@@ -18,6 +18,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -37,7 +38,7 @@ final class GroupWatch {
     /** An older sample is not used to compute rates. */
     private static final Duration MAX_SAMPLE_AGE = Duration.ofSeconds(30);
 
-    private final Members members;
+    private final Supplier<Members> members;
     private final Predicate<NodeId> isStranger;
     private final Function<NodeId, Optional<Duration>> sinceAnswer;
     private final Ticker time;
@@ -46,11 +47,12 @@ final class GroupWatch {
     private @Nullable Sample earlier;
 
     /**
+     * @param members returns another object after the node has taken a new id
      * @param isStranger returns true if the log of a member has another history
      * @param sinceAnswer returns how long ago a member last replied to this process
      */
     GroupWatch(
-            Members members,
+            Supplier<Members> members,
             Predicate<NodeId> isStranger,
             Function<NodeId, Optional<Duration>> sinceAnswer,
             Ticker time) {
@@ -89,7 +91,7 @@ final class GroupWatch {
         // Starting from a completed future turns a thrown exception into a failed future. Otherwise the page would
         // hang.
         var responses = CompletableFuture.completedFuture(TIMEOUT)
-                .thenCompose(timeout -> Callbacks.forPlugin(members.nodes(timeout)));
+                .thenCompose(timeout -> Callbacks.forPlugin(members.get().nodes(timeout)));
         CompletableFuture<Void> unused = Timeouts.failAfter(TIMEOUT.plusSeconds(1), responses)
                 .exceptionally(failure -> onlyThisNode())
                 .thenAccept(replies -> pending.complete(compare(replies)))
@@ -101,7 +103,7 @@ final class GroupWatch {
     }
 
     private Map<NodeId, MemberAnswer<NodeStatus>> onlyThisNode() {
-        NodeStatus here = members.here();
+        NodeStatus here = members.get().here();
         return Map.of(here.id(), new MemberAnswer.Answered<>(here));
     }
 

@@ -84,7 +84,7 @@ public final class HttpEndpoint implements AutoCloseable {
     private static final String HTML = "text/html; charset=utf-8";
 
     private final FileReplicationNode node;
-    private final String name;
+    private final String groupName;
     private final NodeProbe probe;
     private final GroupWatch watch;
     private final Runbook runbook = Runbook.load();
@@ -97,10 +97,10 @@ public final class HttpEndpoint implements AutoCloseable {
 
     private HttpEndpoint(FileReplicationNode node, String groupName, InetSocketAddress address) throws IOException {
         this.node = node;
-        this.name = node.server().getId() + "@" + groupName;
+        this.groupName = groupName;
         this.probe = new NodeProbe(node.group());
         ReplicatedGroup group = node.group();
-        this.watch = new GroupWatch(group.members(), group::hasOtherHistory, group::sinceAnswer, System::nanoTime);
+        this.watch = new GroupWatch(group::members, group::hasOtherHistory, group::sinceAnswer, System::nanoTime);
         this.network = new NioEventLoopGroup(1, threads("-http"));
         // Own threads, because reading the status may wait for a lock, and that must not block the network threads.
         this.handlers = new DefaultEventExecutorGroup(THREADS, threads("-http-answer"));
@@ -192,7 +192,7 @@ public final class HttpEndpoint implements AutoCloseable {
 
     private Reply page(GroupWatch.Sample sample, HttpHeaders headers) {
         StatusPage page = new StatusPage(
-                name,
+                node.server().getId() + "@" + groupName,
                 node.group().members().here(),
                 probe.notReady().stream().map(Problem::sentence).toList(),
                 sample,

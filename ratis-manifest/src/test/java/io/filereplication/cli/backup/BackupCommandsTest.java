@@ -4,12 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.cli.Said;
+import io.filereplication.config.NodeKeys;
 import io.filereplication.manifest.Change;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.backup.Backup;
 import io.filereplication.node.backup.BackupList;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
@@ -41,7 +41,7 @@ class BackupCommandsTest {
     static void startNode() throws Exception {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
                 .succeeds();
-        node = RunningNode.start(NodeSettings.of(
+        node = RunningNode.start(ProcessSettings.of(
                 home,
                 Map.of(
                         NodeKeys.ID,
@@ -49,7 +49,7 @@ class BackupCommandsTest {
                         NodeKeys.PEERS,
                         "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next(),
                         NodeKeys.HTTP,
-                        NodeSettings.OFF)));
+                        ProcessSettings.OFF)));
         await("the node is ready")
                 .atMost(Duration.ofSeconds(60))
                 .until(() -> fr("status", "--check").code() == 0);

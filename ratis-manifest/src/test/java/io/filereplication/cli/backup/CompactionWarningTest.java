@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.cli.Said;
+import io.filereplication.config.NodeKeys;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
@@ -73,8 +73,8 @@ class CompactionWarningTest {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
                 .succeeds();
         String peers = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
-        RunningNode started = RunningNode.start(NodeSettings.of(
-                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peers, NodeKeys.HTTP, NodeSettings.OFF)));
+        RunningNode started = RunningNode.start(ProcessSettings.of(
+                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peers, NodeKeys.HTTP, ProcessSettings.OFF)));
         await("the node is ready")
                 .atMost(Duration.ofSeconds(60))
                 .until(() -> Said.run("", List.of("status", "--check", "--dir", home.toString()))

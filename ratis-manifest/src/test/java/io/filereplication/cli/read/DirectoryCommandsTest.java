@@ -6,9 +6,9 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.cli.Said;
 import io.filereplication.cli.console.Progress;
 import io.filereplication.cli.console.Streams;
+import io.filereplication.config.NodeKeys;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ControlClient;
 import io.filereplication.node.control.ExitCode;
@@ -57,7 +57,7 @@ class DirectoryCommandsTest {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
                 .succeeds();
         String peer = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
-        node = RunningNode.start(NodeSettings.of(
+        node = RunningNode.start(ProcessSettings.of(
                 home,
                 Map.of(
                         NodeKeys.ID,
@@ -65,7 +65,7 @@ class DirectoryCommandsTest {
                         NodeKeys.PEERS,
                         peer,
                         NodeKeys.HTTP,
-                        NodeSettings.OFF,
+                        ProcessSettings.OFF,
                         FileReplicationConfigKeys.Trash.SIZE_KEY,
                         "1MB")));
         await("the node is ready")

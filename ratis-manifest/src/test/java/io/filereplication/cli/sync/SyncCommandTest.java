@@ -9,9 +9,9 @@ import io.filereplication.Attributes;
 import io.filereplication.cli.Said;
 import io.filereplication.cli.change.Commit;
 import io.filereplication.cli.console.Streams;
+import io.filereplication.config.NodeKeys;
 import io.filereplication.node.RunningNode;
-import io.filereplication.node.config.NodeKeys;
-import io.filereplication.node.config.NodeSettings;
+import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
 import io.filereplication.testing.FreePorts;
@@ -56,8 +56,8 @@ class SyncCommandTest {
         Said.run("", List.of("secret", "generate", home.resolve("secret").toString()))
                 .succeeds();
         String peer = "n1=127.0.0.1:" + FreePorts.next() + ":" + FreePorts.next();
-        node = RunningNode.start(NodeSettings.of(
-                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peer, NodeKeys.HTTP, NodeSettings.OFF)));
+        node = RunningNode.start(ProcessSettings.of(
+                home, Map.of(NodeKeys.ID, "n1", NodeKeys.PEERS, peer, NodeKeys.HTTP, ProcessSettings.OFF)));
         await("the node is ready")
                 .atMost(TIMEOUT)
                 .until(() -> run("", "status", "--check").code() == 0);

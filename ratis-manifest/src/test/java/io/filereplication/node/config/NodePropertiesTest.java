@@ -3,6 +3,9 @@ package io.filereplication.node.config;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.PeerText;
+import io.filereplication.config.SettingText;
 import io.filereplication.node.control.CommandFailure;
 import java.io.RandomAccessFile;
 import java.io.StringReader;
@@ -69,7 +72,7 @@ class NodePropertiesTest {
                 StandardCharsets.UTF_8));
 
         assertThat(warnings).isEmpty();
-        assertThat(NodeSettings.of(home, values, warnings::add).peers())
+        assertThat(ProcessSettings.of(home, values, warnings::add).node().peers())
                 .extracting(peer -> peer.getId() + "=" + peer.getAddress())
                 .containsExactly("n1=h1:1", "n2=h2:1", "n3=h3:1");
         assertThat(warnings).singleElement().asString().contains("n2", "h2:1", "old:1");
@@ -173,7 +176,7 @@ class NodePropertiesTest {
         Map<String, String> all = read(example.replaceAll("(?m)^#(?=\\S+ = ?)", ""), StandardCharsets.UTF_8);
 
         assertThat(warnings).isEmpty();
-        assertThat(all.keySet()).containsAll(NodeKeys.KNOWN).allMatch(KnownSettings::has);
+        assertThat(all.keySet()).containsAll(NodeKeys.KNOWN).allMatch(ProcessSettings.KNOWN::has);
         assertThat(NodeKeys.rows())
                 .as("the example shows the defaults, and an address for S3")
                 .filteredOn(row -> !row.preset().isEmpty() && !row.key().equals(NodeKeys.S3))
@@ -199,7 +202,7 @@ class NodePropertiesTest {
                         .mapToObj(i -> "n" + i + "=h" + i + ":1:2")
                         .collect(Collectors.joining(separator, "node.peers=", "")),
                 StandardCharsets.UTF_8);
-        assertThatThrownBy(() -> NodeSettings.of(home, values)).hasMessageContaining("more than 1000 members");
+        assertThatThrownBy(() -> ProcessSettings.of(home, values)).hasMessageContaining("more than 1000 members");
     }
 
     @Test

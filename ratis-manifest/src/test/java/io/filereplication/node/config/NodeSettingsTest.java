@@ -3,6 +3,10 @@ package io.filereplication.node.config;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.filereplication.config.NodeKeys;
+import io.filereplication.config.NodeSettings;
+import io.filereplication.config.PeerText;
+import io.filereplication.config.SettingException;
 import io.filereplication.disk.ReadAccess;
 import io.filereplication.node.control.CommandFailure;
 import io.filereplication.node.control.ExitCode;
@@ -14,6 +18,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
@@ -42,9 +47,18 @@ class NodeSettingsTest {
         return values;
     }
 
+    private static NodeSettings read(Path directory, Map<String, String> values) throws CommandFailure {
+        return ProcessSettings.of(directory, values).node();
+    }
+
+    private static NodeSettings read(Path directory, Map<String, String> values, Consumer<String> warnings)
+            throws CommandFailure {
+        return ProcessSettings.of(directory, values, warnings).node();
+    }
+
     @Test
     void everythingHasADefaultBelowTheDirectoryButIdAndPeers() throws Exception {
-        NodeSettings settings = NodeSettings.of(DIR, values());
+        NodeSettings settings = read(DIR, values());
 
         assertThat(settings.self().getAddress()).isEqualTo("127.0.0.1:6001");
         assertThat(settings.self().getDataStreamAddress()).isEqualTo("127.0.0.1:6002");
@@ -55,8 +69,9 @@ class NodeSettingsTest {
         assertThat(settings.raft()).isEqualTo(DIR.resolve("raft"));
         assertThat(settings.secrets()).isEqualTo(DIR.resolve("secret"));
         assertThat(settings.socket()).isEqualTo(DIR.resolve("control.socket"));
-        assertThat(settings.http().getPort()).isEqualTo(8470);
-        assertThat(settings.http().getAddress().isLoopbackAddress()).isTrue();
+        InetSocketAddress http = ProcessSettings.of(DIR, values()).http();
+        assertThat(http.getPort()).isEqualTo(8470);
+        assertThat(http.getAddress().isLoopbackAddress()).isTrue();
     }
 
     @ParameterizedTest
@@ -80,9 +95,10 @@ class NodeSettingsTest {
         List.of(NodeKeys.S3_KEYS, NodeKeys.S3_TLS_KEY, NodeKeys.S3_TLS_CERTIFICATE)
                 .forEach(file -> values.put(file, "key"));
         values.put(key, value);
-        NodeSettings settings = NodeSettings.of(home, values);
+        values.put(NodeKeys.READERS, "everyone");
+        NodeSettings settings = read(home, values);
 
-        Readers.EVERYONE.admitTo(root, settings.parameters(), settings.privateFiles());
+        settings.prepareDirectories();
 
         assertThat(settings.parameters().get(ReadAccess.PARAMETER, ReadAccess.class))
                 .isEqualTo(isGranted ? ReadAccess.EVERYONE : null);
@@ -90,17 +106,17 @@ class NodeSettingsTest {
 
     @Test
     void aListenerBeginsNoGroup() throws Exception {
-        NodeSettings settings = NodeSettings.of(DIR, values(NodeKeys.ROLE, "Listener"));
+        NodeSettings settings = read(DIR, values(NodeKeys.ROLE, "Listener"));
 
         assertThat(settings.self().getStartupRole()).isEqualTo(RaftPeerRole.LISTENER);
         assertThat(settings.group().getPeers()).isEmpty();
-        assertThatThrownBy(() -> NodeSettings.of(DIR, values(NodeKeys.ROLE, "reader")))
+        assertThatThrownBy(() -> read(DIR, values(NodeKeys.ROLE, "reader")))
                 .hasMessage("node.role is 'reader': write voter or listener");
     }
 
     @Test
     void otherKeysGoToRatis() throws Exception {
-        NodeSettings settings = NodeSettings.of(DIR, values("file.replication.pull.workers", "7"));
+        NodeSettings settings = read(DIR, values("file.replication.pull.workers", "7"));
 
         assertThat(settings.properties().get("file.replication.pull.workers")).isEqualTo("7");
         assertThat(settings.properties().get("raft.server.rpc.timeout.min")).isEqualTo("1s");
@@ -111,45 +127,29 @@ class NodeSettingsTest {
     void aNameIsTheSameGroupOnEveryNodeAndAnUuidIsItself() throws Exception {
         String uuid = "02511d47-d67c-49a3-9011-abb3109a44c1";
 
-        assertThat(NodeSettings.of(DIR, values("node.group", "a")).group().getGroupId())
-                .isEqualTo(
-                        NodeSettings.of(DIR, values("node.group", "a")).group().getGroupId())
-                .isNotEqualTo(
-                        NodeSettings.of(DIR, values("node.group", "b")).group().getGroupId());
-        assertThat(NodeSettings.of(DIR, values("node.group", uuid))
-                        .group()
-                        .getGroupId()
-                        .getUuid())
+        assertThat(read(DIR, values("node.group", "a")).group().getGroupId())
+                .isEqualTo(read(DIR, values("node.group", "a")).group().getGroupId())
+                .isNotEqualTo(read(DIR, values("node.group", "b")).group().getGroupId());
+        assertThat(read(DIR, values("node.group", uuid)).group().getGroupId().getUuid())
                 .hasToString(uuid);
     }
 
     /** The node may be the first one, so it begins the group with the others if nobody has it. */
     @Test
     void aNodeThatMayJoinHasTheListedMembersButNeverBeginsAlone() throws Exception {
-        NodeSettings settings = NodeSettings.of(DIR, values(NodeKeys.JOIN, "true"));
-        NodeSettings alone =
-                NodeSettings.of(DIR, values(NodeKeys.JOIN, "true", NodeKeys.PEERS, "n1=127.0.0.1:6001:6002"));
+        NodeSettings settings = read(DIR, values(NodeKeys.JOIN, "true"));
+        NodeSettings alone = read(DIR, values(NodeKeys.JOIN, "true", NodeKeys.PEERS, "n1=127.0.0.1:6001:6002"));
 
         assertThat(settings.joins()).isTrue();
         assertThat(settings.group().getPeers()).hasSize(2);
         assertThat(alone.group().getPeers()).isEmpty();
     }
 
-    @Test
-    void aNodeThatMayNotJoinHasNoNextSettings() throws Exception {
-        assertThat(NodeSettings.of(DIR, values()).next(true)).isNull();
-        NodeSettings joins = NodeSettings.of(DIR, values(NodeKeys.JOIN, "true"));
-        assertThat(joins.next(false)).as("its log is lost, and its id is given").isNull();
-        assertThat(joins.next(true).self().getId()).hasToString("n1");
-        assertThat(joins.next(true).group().getPeers()).isEmpty();
-    }
-
     @ParameterizedTest
     @CsvSource({"0.0.0.0, 0.0.0.0, , ", "[::]:1:2, [::], 1, 2", "host:3:4, host, 3, 4"})
     void whereANodeListensIsASettingOfRatis(String text, String host, String raftPort, String streamPort)
             throws Exception {
-        RaftProperties properties =
-                NodeSettings.of(DIR, values(NodeKeys.LISTEN, text)).properties();
+        RaftProperties properties = read(DIR, values(NodeKeys.LISTEN, text)).properties();
 
         assertThat(properties.get("raft.grpc.server.host")).isEqualTo(host);
         assertThat(properties.get("raft.grpc.server.port")).isEqualTo(raftPort);
@@ -197,7 +197,7 @@ class NodeSettingsTest {
                 "n1=h:1:2,\u00a0n2=[::1]:3:4,"
             })
     void membersAreUnderstoodHoweverTheyAreSeparated(String text) throws Exception {
-        assertThat(NodeSettings.of(DIR, values(NodeKeys.PEERS, text)).peers())
+        assertThat(read(DIR, values(NodeKeys.PEERS, text)).peers())
                 .extracting(peer -> peer.getId() + "=" + peer.getAddress() + "=" + peer.getDataStreamAddress())
                 .containsExactly("n1=h:1=h:2", "n2=[::1]:3=[::1]:4");
     }
@@ -208,9 +208,9 @@ class NodeSettingsTest {
         Map<String, String> values = values(NodeKeys.PEERS, "\"n1\"=h:1:2, my node=h:3:4");
 
         values.put(NodeKeys.ID, "\"n1\"");
-        assertThat(NodeSettings.of(DIR, values).self().getId()).hasToString("\"n1\"");
+        assertThat(read(DIR, values).self().getId()).hasToString("\"n1\"");
         values.put(NodeKeys.ID, "'my node'");
-        assertThat(NodeSettings.of(DIR, values).self().getId()).hasToString("my node");
+        assertThat(read(DIR, values).self().getId()).hasToString("my node");
     }
 
     @ParameterizedTest
@@ -232,8 +232,7 @@ class NodeSettingsTest {
     /** Such a member never started, but the others run. */
     @Test
     void onePortForBothPurposesIsRejectedOnlyOnThatNode() throws Exception {
-        assertThat(NodeSettings.of(DIR, values(NodeKeys.PEERS, "n1=h:1:2,n2=h:3:3"))
-                        .peers())
+        assertThat(read(DIR, values(NodeKeys.PEERS, "n1=h:1:2,n2=h:3:3")).peers())
                 .hasSize(2);
     }
 
@@ -244,28 +243,22 @@ class NodeSettingsTest {
 
     @Test
     void joinIsUnderstoodOrRejected(@TempDir Path directory) throws Exception {
-        assertThat(NodeSettings.of(directory, values(NodeKeys.JOIN, "yes")).joins())
-                .isTrue();
+        assertThat(read(directory, values(NodeKeys.JOIN, "yes")).joins()).isTrue();
         Map<String, String> unclear = values(NodeKeys.JOIN, "false # a first member");
-        assertThatThrownBy(() -> NodeSettings.of(directory, unclear))
+        assertThatThrownBy(() -> read(directory, unclear))
                 .hasMessage("node.join is 'false # a first member': write true or false");
 
         // A node that has been started before starts again.
-        String group = NodeSettings.of(directory, values())
-                .group()
-                .getGroupId()
-                .getUuid()
-                .toString();
+        String group = read(directory, values()).group().getGroupId().getUuid().toString();
         Files.createDirectories(directory.resolve("raft").resolve(group));
-        assertThat(NodeSettings.of(directory, unclear, warnings::add).group().getPeers())
-                .hasSize(2);
+        assertThat(read(directory, unclear, warnings::add).group().getPeers()).hasSize(2);
         assertThat(warnings).singleElement().asString().startsWith("node.join");
     }
 
     @Test
     void yesAndNoAreTranslatedForFileReplicationAndReportedForRatis() throws Exception {
         String ofRatis = "raft.server.snapshot.auto.trigger.enabled";
-        RaftProperties properties = NodeSettings.of(
+        RaftProperties properties = read(
                         DIR,
                         values(
                                 "file.replication.insecure.network",
@@ -288,7 +281,7 @@ class NodeSettingsTest {
 
     @Test
     void aSettingThatRatisDoesNotHaveIsReported() throws Exception {
-        NodeSettings.of(DIR, values("raft.sever.rpc.timeout.min", "3s"), warnings::add);
+        read(DIR, values("raft.sever.rpc.timeout.min", "3s"), warnings::add);
 
         assertThat(warnings).singleElement().asString().contains("raft.sever.rpc.timeout.min", "ignores");
     }
@@ -296,8 +289,7 @@ class NodeSettingsTest {
     /** All nodes must agree on these names, and nodes of earlier builds use every character. */
     @Test
     void namesOfGroupsAndClustersStayAsTheyAre() throws Exception {
-        NodeSettings quoted =
-                NodeSettings.of(DIR, values(NodeKeys.GROUP, "\"files\"", NodeKeys.CLUSTER, "'prod'"), warnings::add);
+        NodeSettings quoted = read(DIR, values(NodeKeys.GROUP, "\"files\"", NodeKeys.CLUSTER, "'prod'"), warnings::add);
 
         assertThat(quoted.cluster()).isEqualTo("'prod'");
         assertThat(quoted.group().getGroupId()).isEqualTo(NodeSettings.groupId("\"files\""));
@@ -330,16 +322,18 @@ class NodeSettingsTest {
 
     @Test
     void httpCanBeOff() throws Exception {
-        assertThat(NodeSettings.of(DIR, values(NodeKeys.HTTP, NodeSettings.OFF)).http())
+        assertThat(ProcessSettings.of(DIR, values(NodeKeys.HTTP, ProcessSettings.OFF))
+                        .http())
                 .isNull();
     }
 
     @Test
     void s3IsOffUnlessItHasAnAddress() throws Exception {
-        assertThat(NodeSettings.of(DIR, values()).s3()).isNull();
-        assertThat(NodeSettings.of(DIR, values(NodeKeys.S3, NodeSettings.OFF)).s3())
+        assertThat(ProcessSettings.of(DIR, values()).s3()).isNull();
+        assertThat(ProcessSettings.of(DIR, values(NodeKeys.S3, ProcessSettings.OFF))
+                        .s3())
                 .isNull();
-        assertThat(NodeSettings.of(DIR, values(NodeKeys.S3, "127.0.0.1:9000", NodeKeys.S3_DOMAINS, "a.test, b"))
+        assertThat(ProcessSettings.of(DIR, values(NodeKeys.S3, "127.0.0.1:9000", NodeKeys.S3_DOMAINS, "a.test, b"))
                         .s3())
                 .isEqualTo(new S3Settings(
                         new InetSocketAddress(InetAddress.getLoopbackAddress(), 9000),
@@ -357,7 +351,7 @@ class NodeSettingsTest {
     void tlsIsMutualOnBothPorts(@TempDir Path directory) throws Exception {
         Path pem = Files.createFile(directory.resolve("a.pem"));
 
-        NodeSettings settings = NodeSettings.of(
+        NodeSettings settings = read(
                 directory,
                 values("node.tls.key", "a.pem", "node.tls.certificate", pem.toString(), "node.tls.trust", "a.pem"));
 
@@ -371,10 +365,7 @@ class NodeSettingsTest {
     @ValueSource(
             strings = {"", "n1", "n1=host", "n1=host:1", "n1=host:x:2", "n1=host:0:2", "n1=host:1:65536", "=host:1:2"})
     void aMemberThatIsNoneIsRejected(String text) {
-        assertThatThrownBy(() -> PeerText.parse(text))
-                .isInstanceOfSatisfying(
-                        CommandFailure.class,
-                        failure -> assertThat(failure.code()).isEqualTo(ExitCode.USAGE));
+        assertThatThrownBy(() -> PeerText.parse(text)).isInstanceOf(SettingException.class);
     }
 
     @ParameterizedTest
@@ -388,8 +379,10 @@ class NodeSettingsTest {
     }
 
     private static void rejected(String word, Map<String, String> values) {
-        assertThatThrownBy(() -> NodeSettings.of(DIR, values))
-                .isInstanceOf(CommandFailure.class)
+        assertThatThrownBy(() -> read(DIR, values))
+                .isInstanceOfSatisfying(
+                        CommandFailure.class,
+                        failure -> assertThat(failure.code()).isEqualTo(ExitCode.USAGE))
                 .hasMessageContaining(word);
     }
 
@@ -397,8 +390,7 @@ class NodeSettingsTest {
     void ratisGetsASizeInAFormThatItReads() throws Exception {
         String key = RaftServerConfigKeys.Log.SEGMENT_SIZE_MAX_KEY;
 
-        RaftProperties properties =
-                NodeSettings.of(DIR, values(key, "'1.5 MiB'")).properties();
+        RaftProperties properties = read(DIR, values(key, "'1.5 MiB'")).properties();
 
         assertThat(RaftServerConfigKeys.Log.segmentSizeMax(properties).getSize())
                 .isEqualTo(3 << 19);

@@ -28,7 +28,7 @@ class GroupWatchTest {
     private boolean isStarting;
 
     private final GroupWatch watch = new GroupWatch(
-            new Members(
+            () -> new Members(
                     N1,
                     () -> {
                         if (isStarting) {

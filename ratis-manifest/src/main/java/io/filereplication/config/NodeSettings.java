@@ -1,15 +1,16 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
-import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ExitCode;
-import io.filereplication.plugin.FileReplicationConfigKeys;
+import io.filereplication.setup.ServerPorts;
+import io.filereplication.wire.ClusterSecrets;
 import java.io.File;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.net.UnknownHostException;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -20,7 +21,6 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Consumer;
-import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.Parameters;
@@ -36,12 +36,10 @@ import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.SizeInBytes;
 import org.jspecify.annotations.Nullable;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
- * The settings of a stand-alone node. They come from properties whose names begin with {@code node.}. All other
- * properties are for Ratis and for {@link io.filereplication.plugin.FileReplicationConfigKeys}.
+ * The settings of a node. They come from properties whose names begin with {@code node.}. All other properties are for
+ * Ratis and for {@code FileReplicationConfigKeys}.
  *
  * @param self this node, with its role and the addresses at which other members reach it
  * @param peers the members with their addresses, this node included
@@ -56,8 +54,7 @@ import org.slf4j.LoggerFactory;
  * @param secrets file with the cluster's secrets, or null for the environment variable
  * @param cluster distinguishes clusters with the same secret
  * @param socket path of the socket for commands
- * @param http address for health, readiness and metrics, or null for none
- * @param s3 the S3 endpoint, or null for none
+ * @param otherKeyFiles further files that the readers must not get
  * @param secretTls true if the settings ask for TLS from the secret. A node that listens beyond loopback may use it
  *     without them
  * @param properties settings of Ratis and of file replication
@@ -76,41 +73,40 @@ public record NodeSettings(
         @Nullable Path secrets,
         String cluster,
         Path socket,
-        @Nullable InetSocketAddress http,
-        @Nullable S3Settings s3,
+        List<Path> otherKeyFiles,
         boolean secretTls,
         RaftProperties properties,
         Parameters parameters) {
     /** The value of {@link NodeKeys#SECRETS} that selects the environment variable. */
     public static final String ENVIRONMENT = "environment";
-    /** The value of {@link NodeKeys#HTTP} that disables the endpoint. */
-    public static final String OFF = "off";
+    /** The shell command that the error about a missing secret recommends. */
+    public static final String NEW_SECRET = "(umask 077; head -c 32 /dev/urandom | base64 > FILE)";
 
     private static final String ELECTION_TIMEOUT_MIN = "1s";
     private static final String ELECTION_TIMEOUT_MAX = "2s";
     private static final String PREFIX = "node.";
-    private static final Logger LOG = LoggerFactory.getLogger(NodeSettings.class);
-    private static final Pattern HTTP_FORM = Pattern.compile("([\\w.:%\\[\\]-]+):(\\d{1,5})");
     /** The separator of members. It must follow a port, because ids can contain the same characters. */
     private static final Pattern BETWEEN_PEERS =
             Pattern.compile("(?<=:\\d{1,5}[" + SettingText.QUOTES + "]?)[,;" + SettingText.BLANKS + "]+");
 
     /**
-     * Reads the settings from {@code values}. Relative paths are below {@code directory}.
+     * Reads the settings from {@code values}. Relative paths are below {@code directory}. Ignores the keys of the HTTP
+     * and S3 endpoints.
      *
-     * @throws CommandFailure if a setting is missing or wrong; the message names it
+     * @param otherKeyFiles the private files of those endpoints
+     * @param warnings receives a message for each suspicious value that is accepted for compatibility with earlier
+     *     builds
+     * @throws SettingException if a setting is missing or wrong
+     * @throws IOException if the stored id cannot be read
      */
-    public static NodeSettings of(Path directory, Map<String, String> values) throws CommandFailure {
-        return of(directory, values, LOG::warn);
-    }
-
-    /**
-     * {@code warnings} receives a message for each suspicious value that is accepted for compatibility with earlier
-     * builds.
-     */
-    static NodeSettings of(Path directory, Map<String, String> values, Consumer<String> warnings)
-            throws CommandFailure {
-        RaftProperties properties = properties(values, warnings);
+    public static NodeSettings of(
+            Path directory,
+            Map<String, String> values,
+            KnownSettings known,
+            List<Path> otherKeyFiles,
+            Consumer<String> warnings)
+            throws IOException {
+        RaftProperties properties = properties(values, known, warnings);
         String listen = NodeKeys.value(values, NodeKeys.LISTEN);
         if (!listen.isBlank()) {
             listen(listen, properties);
@@ -124,7 +120,8 @@ public record NodeSettings(
         String id = NodeKeys.value(values, NodeKeys.ID);
         boolean hasId = !id.isBlank();
         RaftPeerRole role = role(NodeKeys.value(values, NodeKeys.ROLE));
-        RaftPeer self = RaftPeer.newBuilder(hasId ? self(id, peers) : self(peers, log))
+        RaftPeer self = RaftPeer.newBuilder(
+                        hasId ? self(id, peers) : self(peers, NodeKeys.value(values, NodeKeys.MACHINE), log))
                 .setStartupRole(role)
                 .build();
         boolean joins = joins(NodeKeys.value(values, NodeKeys.JOIN), log, warnings);
@@ -145,39 +142,95 @@ public record NodeSettings(
                 SettingText.plain(secrets).equals(ENVIRONMENT) ? null : path(home, values, NodeKeys.SECRETS, warnings),
                 name(values, NodeKeys.CLUSTER, warnings),
                 path(home, values, NodeKeys.SOCKET, warnings),
-                address(NodeKeys.HTTP, NodeKeys.value(values, NodeKeys.HTTP), NodeKeys.preset(NodeKeys.HTTP)),
-                S3Settings.of(home, values, warnings),
+                otherKeyFiles,
                 secretTls(values),
                 properties,
                 tls(home, values, warnings));
     }
 
+    /** Throws {@link SettingException} if {@code values} has a key of an endpoint that only {@code fr node} opens. */
+    public static void requireNoEndpoints(Map<String, String> values) {
+        for (String key : values.keySet()) {
+            if (key.equals(NodeKeys.HTTP)) {
+                throw new SettingException(key + " is only for 'fr node', because the library has no HTTP server:"
+                        + " leave it out, and serve raftProblem(), fullyCaughtUp() and prometheusMetrics() yourself");
+            }
+            if (key.startsWith(NodeKeys.S3) && NodeKeys.KNOWN.contains(key)) {
+                throw new SettingException(
+                        key + " is only for 'fr node', because an embedded node opens no S3 endpoint:"
+                                + " leave it out, and start one with S3Endpoint.newBuilder(node.files(), address, keys)");
+            }
+        }
+    }
+
+    /** Reads the secrets. Throws {@link SettingException} if they are missing or unusable. */
+    public ClusterSecrets readSecrets() {
+        try {
+            return secrets == null ? ClusterSecrets.fromEnvironment() : ClusterSecrets.fromFile(secrets);
+        } catch (NoSuchFileException e) {
+            throw new SettingException(
+                    "There is no secrets file " + secrets + ": copy it from another member, make the first one with "
+                            + NEW_SECRET + ", or set " + NodeKeys.SECRETS + " to another file",
+                    e);
+        } catch (AccessDeniedException e) {
+            throw new SettingException(
+                    "This user may not read the secrets file " + secrets + " (" + NodeKeys.SECRETS
+                            + "): run the node as its owner, or change the owner",
+                    e);
+        } catch (IOException e) {
+            throw new SettingException(NodeKeys.SECRETS + " is refused: " + e.getMessage(), e);
+        }
+    }
+
+    /** Creates the missing directories, and admits the {@link #readers} to the files. */
+    public void prepareDirectories() throws IOException {
+        for (Path directory : new Path[] {socket.getParent(), files, raft}) {
+            if (directory != null && !Files.exists(directory)) {
+                create(directory);
+            }
+        }
+        if (readers != null) {
+            readers.admitTo(files, parameters, privateFiles());
+        }
+    }
+
+    /** Only the owner may read the directory, because its files may be private. */
+    private static void create(Path directory) throws IOException {
+        try {
+            Files.createDirectories(
+                    directory, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+        } catch (AccessDeniedException e) {
+            throw e;
+        } catch (FileSystemException e) {
+            throw new SettingException(
+                    "The directory " + directory + " cannot be made"
+                            + (e.getReason() == null ? "" : " (" + e.getReason() + ")")
+                            + ": make it, or name another place in the settings",
+                    e);
+        }
+    }
+
     /** The secrets, the keys, and the directory of the control socket. */
-    public List<Path> privateFiles() {
+    private List<Path> privateFiles() {
         GrpcTlsConfig tls = GrpcConfigKeys.TLS.conf(parameters);
         File tlsKey = tls == null ? null : tls.getPrivateKeyFile();
-        return Stream.of(
-                        secrets,
-                        socket.getParent(),
-                        tlsKey == null ? null : tlsKey.toPath(),
-                        s3 == null ? null : s3.keys(),
-                        s3 == null ? null : s3.tlsKey())
-                .filter(Objects::nonNull)
-                .toList();
+        Stream<Path> own = Stream.of(secrets, socket.getParent(), tlsKey == null ? null : tlsKey.toPath())
+                .filter(Objects::nonNull);
+        return Stream.concat(own, otherKeyFiles.stream()).toList();
     }
 
     /** Returns the settings of Ratis and of file replication. */
-    private static RaftProperties properties(Map<String, String> values, Consumer<String> warnings)
-            throws CommandFailure {
+    private static RaftProperties properties(
+            Map<String, String> values, KnownSettings known, Consumer<String> warnings) {
         RaftProperties properties = new RaftProperties();
         for (Map.Entry<String, String> value : values.entrySet()) {
             String key = value.getKey();
-            if (!KnownSettings.has(key)) {
-                throw ExitCode.USAGE.because(
-                        "There is no setting " + key + ": " + KnownSettings.candidates(key, value.getValue()));
+            if (!known.has(key)) {
+                throw new SettingException(
+                        "There is no setting " + key + ": " + known.candidates(key, value.getValue()));
             }
             if (!key.startsWith(PREFIX)) {
-                properties.set(key, ofRatis(key, value.getValue(), warnings));
+                properties.set(key, ofRatis(key, value.getValue(), known, warnings));
             }
         }
         // Ratis's default of 150 to 300 ms is shorter than a pause of a busy machine, and each election stops the
@@ -188,16 +241,16 @@ public record NodeSettings(
     }
 
     /** Returns the value in the form that Ratis and file replication read. */
-    private static String ofRatis(String key, String text, Consumer<String> warnings) {
-        if (KnownSettings.isIgnored(key)) {
+    private static String ofRatis(String key, String text, KnownSettings known, Consumer<String> warnings) {
+        if (known.isIgnored(key)) {
             warnings.accept("Ratis has no setting " + key + " and ignores it: check its name");
         }
-        Object preset = KnownSettings.preset(key);
+        Object preset = known.preset(key);
         if (!(preset instanceof Boolean)) {
             return preset instanceof SizeInBytes ? SettingText.size(text) : SettingText.plain(text);
         }
         Boolean flag = SettingText.flag(text);
-        if (KnownSettings.isOfReplication(key)) {
+        if (known.isOfReplication(key)) {
             return flag == null ? SettingText.plain(text) : flag.toString();
         }
         if (!text.strip().equalsIgnoreCase(String.valueOf(flag))) {
@@ -218,28 +271,27 @@ public record NodeSettings(
         return name;
     }
 
-    static Path path(Path home, Map<String, String> values, String key, Consumer<String> warnings)
-            throws CommandFailure {
+    public static Path path(Path home, Map<String, String> values, String key, Consumer<String> warnings) {
         return SettingText.path(home, key, NodeKeys.value(values, key), warnings);
     }
 
-    private static RaftPeerRole role(String text) throws CommandFailure {
+    private static RaftPeerRole role(String text) {
         return switch (SettingText.plain(text).toLowerCase(Locale.ROOT)) {
             case "", "voter" -> RaftPeerRole.FOLLOWER;
             case "listener" -> RaftPeerRole.LISTENER;
-            default -> throw ExitCode.USAGE.because(NodeKeys.ROLE + " is '" + text + "': write voter or listener");
+            default -> throw new SettingException(NodeKeys.ROLE + " is '" + text + "': write voter or listener");
         };
     }
 
     /** Returns true if the node joins an existing group. {@code started} exists if the node has been started before. */
-    private static boolean joins(String text, Path started, Consumer<String> warnings) throws CommandFailure {
+    private static boolean joins(String text, Path started, Consumer<String> warnings) {
         Boolean joins = text.isBlank() ? Boolean.FALSE : SettingText.flag(text);
         if (joins != null) {
             return joins;
         }
         String message = NodeKeys.JOIN + " is '" + text + "': write true or false";
         if (!Files.exists(started)) {
-            throw ExitCode.USAGE.because(message);
+            throw new SettingException(message);
         }
         warnings.accept(message);
         return false;
@@ -248,7 +300,7 @@ public record NodeSettings(
     /**
      * Returns {@code peers} with {@code self}, which may have a new id, in place of the member that had its address.
      */
-    private static List<RaftPeer> with(RaftPeer self, List<RaftPeer> peers) {
+    public static List<RaftPeer> with(RaftPeer self, List<RaftPeer> peers) {
         if (peers.contains(self)) {
             return peers;
         }
@@ -258,51 +310,15 @@ public record NodeSettings(
                 .toList();
     }
 
-    /**
-     * Returns the settings of the next start, if the group exists without this node, or this node has lost its log.
-     *
-     * @param canJoin true if the node may join under its id
-     * @return null if an operator must decide
-     */
-    public @Nullable NodeSettings next(boolean canJoin) throws CommandFailure {
-        if (!joins || (!canJoin && hasId)) {
-            return null;
-        }
-        Path log = raft.resolve(group.getGroupId().getUuid().toString());
-        RaftPeer next = canJoin
-                ? self
-                : RaftPeer.newBuilder(self)
-                        .setId(Identity.renew(log, self.getId().toString()))
-                        .build();
-        return new NodeSettings(
-                next,
-                with(next, peers),
-                RaftGroup.valueOf(group.getGroupId()),
-                groupName,
-                joins,
-                hasId,
-                files,
-                readers,
-                raft,
-                secrets,
-                cluster,
-                socket,
-                http,
-                s3,
-                secretTls,
-                properties,
-                parameters);
-    }
-
     /** Finds this node in the list by the name of the machine. {@code log} is the group's Raft directory. */
-    private static RaftPeer self(List<RaftPeer> peers, Path log) throws CommandFailure {
-        Set<String> names = Identity.names();
+    private static RaftPeer self(List<RaftPeer> peers, String machine, Path log) throws IOException {
+        Set<String> names = Identity.names(SettingText.plain(machine));
         RaftPeer listed = Identity.find(peers, names);
         if (listed == null) {
-            throw ExitCode.USAGE.because("A node needs an id: give --id, or set " + NodeKeys.ID
+            throw new SettingException("A node needs an id: set " + NodeKeys.ID
                     + " in the settings. Without one, exactly one member in " + NodeKeys.PEERS
                     + " must have the name of this machine, '" + String.join(", ", names)
-                    + "', as its host or id. The variable HOSTNAME overrides this name");
+                    + "', as its host or id. " + NodeKeys.MACHINE + " and the variable HOSTNAME override this name");
         }
         PeerText.requireTwoPorts(listed);
         String stored = Identity.stored(log);
@@ -311,7 +327,7 @@ public record NodeSettings(
                 : RaftPeer.newBuilder(listed).setId(PeerText.id(stored).value()).build();
     }
 
-    private static RaftPeer self(String typed, List<RaftPeer> peers) throws CommandFailure {
+    private static RaftPeer self(String typed, List<RaftPeer> peers) {
         String plain = SettingText.plain(typed);
         for (String id : List.of(PeerText.id(typed).value(), PeerText.id(plain).value())) {
             for (RaftPeer peer : peers) {
@@ -320,12 +336,12 @@ public record NodeSettings(
                 }
             }
         }
-        throw ExitCode.USAGE.because("The members do not include this node '" + plain + "': add --peer " + plain
-                + "=HOST:RAFT_PORT:DATA_PORT");
+        throw new SettingException("The members do not include this node '" + plain + "': add " + plain
+                + "=HOST:RAFT_PORT:DATA_PORT to " + NodeKeys.PEERS);
     }
 
     /** Returns the members of all lines. */
-    private static List<RaftPeer> peers(Map<String, String> values, Consumer<String> warnings) throws CommandFailure {
+    private static List<RaftPeer> peers(Map<String, String> values, Consumer<String> warnings) {
         Map<String, RaftPeer> peers = new TreeMap<>();
         for (String line : NodeKeys.value(values, NodeKeys.PEERS).split("\n", -1)) {
             Map<String, RaftPeer> ofLine = peers(line);
@@ -339,13 +355,12 @@ public record NodeSettings(
             PeerText.requireFew(peers.size());
         }
         if (peers.isEmpty()) {
-            throw ExitCode.USAGE.because(
-                    "A node needs the group's members: give --peer, or set " + NodeKeys.PEERS + " in the settings");
+            throw new SettingException("A node needs the group's members: set " + NodeKeys.PEERS + " in the settings");
         }
         return new ArrayList<>(peers.values());
     }
 
-    private static Map<String, RaftPeer> peers(String line) throws CommandFailure {
+    private static Map<String, RaftPeer> peers(String line) {
         Map<String, RaftPeer> peers = new TreeMap<>();
         for (String each : BETWEEN_PEERS.split(line, -1)) {
             if (each.isBlank()) {
@@ -355,8 +370,7 @@ public record NodeSettings(
             RaftPeer before = peers.put(peer.getId().toString(), peer);
             PeerText.requireFew(peers.size());
             if (before != null && !isAt(before, peer)) {
-                throw ExitCode.USAGE.because(
-                        "Member " + peer.getId() + " is listed twice: give each member its own id");
+                throw new SettingException("Member " + peer.getId() + " is listed twice: give each member its own id");
             }
         }
         return peers;
@@ -368,7 +382,7 @@ public record NodeSettings(
     }
 
     /** Sets Ratis's settings for the listen addresses. */
-    private static void listen(String text, RaftProperties properties) throws CommandFailure {
+    private static void listen(String text, RaftProperties properties) {
         PeerText.Address address = PeerText.address(NodeKeys.LISTEN + " '" + text + "'", text);
         listen(text, properties, GrpcConfigKeys.Server.HOST_KEY, address.host());
         listen(text, properties, NettyConfigKeys.DataStream.HOST_KEY, address.host());
@@ -378,15 +392,15 @@ public record NodeSettings(
             listen(text, properties, GrpcConfigKeys.Server.PORT_KEY, raftPort.toString());
             listen(text, properties, NettyConfigKeys.DataStream.PORT_KEY, streamPort.toString());
         } else if (raftPort != null) {
-            throw ExitCode.USAGE.because(
+            throw new SettingException(
                     NodeKeys.LISTEN + " is '" + text + "', with one port: write HOST, or HOST:RAFT_PORT:DATA_PORT");
         }
     }
 
-    private static void listen(String text, RaftProperties properties, String key, String value) throws CommandFailure {
+    private static void listen(String text, RaftProperties properties, String key, String value) {
         String other = properties.get(key);
         if (other != null && !other.equals(value)) {
-            throw ExitCode.USAGE.because(
+            throw new SettingException(
                     NodeKeys.LISTEN + " is '" + text + "', but " + key + " is '" + other + "': set only one of them");
         }
         properties.set(key, value);
@@ -401,39 +415,18 @@ public record NodeSettings(
         }
     }
 
-    /** Parses an address to listen at. Returns null for {@link #OFF}. */
-    static @Nullable InetSocketAddress address(String key, String text, String example) throws CommandFailure {
-        String typed = SettingText.plain(text);
-        if (Boolean.FALSE.equals(SettingText.flag(typed))) {
-            return null;
-        }
-        Matcher parts = HTTP_FORM.matcher(typed);
-        int port = parts.matches() ? Integer.parseInt(parts.group(2)) : -1;
-        if (port < 0 || port > PeerText.MAX_PORT) {
-            throw ExitCode.USAGE.because(
-                    key + " is '" + text + "': write HOST:PORT, such as " + example + ", or '" + OFF + "' for none");
-        }
-        try {
-            return new InetSocketAddress(InetAddress.getByName(parts.group(1)), port);
-        } catch (UnknownHostException e) {
-            // DNS may be unavailable just after a boot, so a restart may help.
-            throw ExitCode.FAILED.because(
-                    key + " is '" + text + "', and its host is unknown: correct it, or use an IP address", e);
-        }
-    }
-
-    private static boolean secretTls(Map<String, String> values) throws CommandFailure {
+    private static boolean secretTls(Map<String, String> values) {
         String text = NodeKeys.value(values, NodeKeys.TLS);
         if (text.isBlank()) {
             return false;
         }
         if (!SettingText.plain(text).equalsIgnoreCase("secret")) {
-            throw ExitCode.USAGE.because(
+            throw new SettingException(
                     NodeKeys.TLS + " is '" + text + "': write secret, or leave it out. For no TLS beyond loopback, set "
-                            + FileReplicationConfigKeys.INSECURE_NETWORK_KEY);
+                            + ServerPorts.INSECURE_NETWORK_KEY);
         }
         if (hasTlsFiles(values)) {
-            throw ExitCode.USAGE.because(
+            throw new SettingException(
                     NodeKeys.TLS + " is secret, which needs no files: leave out either this setting, or "
                             + NodeKeys.TLS_KEY + ", " + NodeKeys.TLS_CERTIFICATE + " and " + NodeKeys.TLS_TRUST);
         }
@@ -445,8 +438,7 @@ public record NodeSettings(
                 .anyMatch(key -> !NodeKeys.value(values, key).isBlank());
     }
 
-    private static Parameters tls(Path home, Map<String, String> values, Consumer<String> warnings)
-            throws CommandFailure {
+    private static Parameters tls(Path home, Map<String, String> values, Consumer<String> warnings) {
         Parameters parameters = new Parameters();
         if (!hasTlsFiles(values)) {
             return parameters;
@@ -467,16 +459,15 @@ public record NodeSettings(
         return parameters;
     }
 
-    private static File file(Path home, Map<String, String> values, String key, Consumer<String> warnings)
-            throws CommandFailure {
+    private static File file(Path home, Map<String, String> values, String key, Consumer<String> warnings) {
         String text = NodeKeys.value(values, key);
         if (text.isBlank()) {
-            throw ExitCode.USAGE.because(
+            throw new SettingException(
                     "TLS needs a key, a certificate and trusted certificates, each as a PEM file: also set " + key);
         }
         File file = SettingText.path(home, key, text, warnings).toFile();
         if (!file.canRead() || file.isDirectory()) {
-            throw ExitCode.USAGE.because(key + " is " + file + ", which cannot be read: name another file");
+            throw new SettingException(key + " is " + file + ", which cannot be read: name another file");
         }
         return file;
     }

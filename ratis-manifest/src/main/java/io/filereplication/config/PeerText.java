@@ -1,8 +1,6 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
 import io.filereplication.NodeId;
-import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ExitCode;
 import java.net.URI;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -31,7 +29,7 @@ public final class PeerText {
 
     private static final Pattern ADDRESS =
             Pattern.compile("(\\[[^\\]]+\\]|[^:\\[\\]]+)(?::(\\d{1,9}))?(?::(\\d{1,9}))?");
-    static final int MAX_PORT = 65_535;
+    public static final int MAX_PORT = 65_535;
 
     /** Far above the longest id and host name. */
     private static final int MAX_CHARS = 2_000;
@@ -41,31 +39,31 @@ public final class PeerText {
     private PeerText() {}
 
     /** Rejects a list of members that no group can have, before the rest of the list is parsed. */
-    static void requireFew(int members) throws CommandFailure {
+    static void requireFew(int members) {
         if (members > MAX_MEMBERS) {
-            throw ExitCode.USAGE.because(NodeKeys.PEERS + " lists more than " + MAX_MEMBERS
+            throw new SettingException(NodeKeys.PEERS + " lists more than " + MAX_MEMBERS
                     + " members, which is the limit: list only the members of this group");
         }
     }
 
-    private static void requireShort(String text) throws CommandFailure {
+    private static void requireShort(String text) {
         if (text.length() > MAX_CHARS) {
-            throw ExitCode.USAGE.because("'" + text.substring(0, 40) + "...' has " + text.length()
+            throw new SettingException("'" + text.substring(0, 40) + "...' has " + text.length()
                     + " characters, and the limit is " + MAX_CHARS + ": " + FORM);
         }
     }
 
-    public static RaftPeer parse(String text) throws CommandFailure {
+    public static RaftPeer parse(String text) {
         String typed = SettingText.trimmed(text);
         requireShort(typed);
         Matcher member = MEMBER.matcher(typed);
         if (!member.matches()) {
-            throw ExitCode.USAGE.because("'" + typed + "' is not a member: " + FORM);
+            throw new SettingException("'" + typed + "' is not a member: " + FORM);
         }
         String what = "The member '" + typed + "'";
         Address address = address(what, member.group(2));
         if (address.streamPort() == null) {
-            throw ExitCode.USAGE.because(what + " needs two ports, a Raft port and a data port: " + FORM);
+            throw new SettingException(what + " needs two ports, a Raft port and a data port: " + FORM);
         }
         return RaftPeer.newBuilder()
                 .setId(id(member.group(1)).value())
@@ -74,18 +72,18 @@ public final class PeerText {
                 .build();
     }
 
-    static NodeId id(String text) throws CommandFailure {
+    static NodeId id(String text) {
         try {
             return NodeId.of(text.strip());
         } catch (IllegalArgumentException e) {
-            throw ExitCode.USAGE.because(e.getMessage() + ": choose another id", e);
+            throw new SettingException(e.getMessage() + ": choose another id", e);
         }
     }
 
     /** Rejects a member with one port for Raft and the data stream. Such a member cannot start. */
-    public static RaftPeer requireTwoPorts(RaftPeer peer) throws CommandFailure {
+    public static RaftPeer requireTwoPorts(RaftPeer peer) {
         if (peer.getAddress().equals(peer.getDataStreamAddress())) {
-            throw ExitCode.USAGE.because("Member " + peer.getId() + " has the address " + peer.getAddress()
+            throw new SettingException("Member " + peer.getId() + " has the address " + peer.getAddress()
                     + " for Raft and for files: give it two different ports");
         }
         return peer;
@@ -98,18 +96,18 @@ public final class PeerText {
             @Nullable Integer streamPort) {}
 
     /** Parses {@code HOST:RAFT_PORT:DATA_PORT} or {@code HOST}. {@code what} begins the message of a failure. */
-    static Address address(String what, String text) throws CommandFailure {
+    static Address address(String what, String text) {
         String typed = SettingText.plain(text);
         requireShort(typed);
         Matcher parts = ADDRESS.matcher(typed);
         if (!parts.matches()) {
-            throw ExitCode.USAGE.because(
+            throw new SettingException(
                     what
                             + " has no valid address: write HOST:RAFT_PORT:DATA_PORT, such as 127.0.0.1:6001:6002. An IPv6 address needs brackets: [::1]:6001:6002");
         }
         String host = parts.group(1).strip();
         if (!isHost(host)) {
-            throw ExitCode.USAGE.because(what + " has the host '" + host + "', which is not a valid host name"
+            throw new SettingException(what + " has the host '" + host + "', which is not a valid host name"
                     + (host.contains("_") ? ", because it contains '_'" : "")
                     + ": give the host another name or alias, or write its IP address");
         }
@@ -125,20 +123,20 @@ public final class PeerText {
         }
     }
 
-    private static @Nullable Integer port(String what, @Nullable String digits) throws CommandFailure {
+    private static @Nullable Integer port(String what, @Nullable String digits) {
         if (digits == null) {
             return null;
         }
         int port = Integer.parseInt(digits);
         if (port > MAX_PORT) {
-            throw ExitCode.USAGE.because(what + " has the port " + digits + ": choose one from 1 to " + MAX_PORT);
+            throw new SettingException(what + " has the port " + digits + ": choose one from 1 to " + MAX_PORT);
         }
         return port;
     }
 
-    private static int fixed(String what, @Nullable Integer port) throws CommandFailure {
+    private static int fixed(String what, @Nullable Integer port) {
         if (port == null || port == 0) {
-            throw ExitCode.USAGE.because(
+            throw new SettingException(
                     what + " has the port 0, which selects a different port at each start, so no member could find it: "
                             + "choose one from 1 to " + MAX_PORT);
         }

@@ -1,6 +1,5 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
-import io.filereplication.node.control.ControlSocket;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -9,17 +8,25 @@ import java.util.Objects;
 import java.util.Set;
 
 /**
- * The table of a stand-alone node's own settings. The options of {@code fr node}, their help and the table in
- * docs/cli.md are generated from it. {@link NodeSettings} parses the values.
+ * The table of a node's own settings. The options of {@code fr node}, their help and the table in docs/cli.md are
+ * generated from it. {@link NodeSettings} parses the values.
  */
 public final class NodeKeys {
+    /** The default name of the control socket. */
+    public static final String SOCKET_NAME = "control.socket";
+
     private static final Map<String, Row> TABLE = new LinkedHashMap<>();
 
     public static final String ID = option(
             "node.id",
             "ID",
             "",
-            "This node's id. By default, it is the member in `node.peers` whose host, or else whose id, is the name of this machine. The variable `HOSTNAME` overrides the name.");
+            "This node's id. By default, it is the member in `node.peers` whose host, or else whose id, is the name of this machine.");
+    public static final String MACHINE = setting(
+            "node.machine",
+            "NAME",
+            "",
+            "The name of this machine, for a node without `node.id`. By default, it is the variable `HOSTNAME`, or else the host name.");
     public static final String PEERS = option(
             "node.peers",
             "ID=HOST:RAFT_PORT:DATA_PORT",
@@ -62,8 +69,8 @@ public final class NodeKeys {
             "FILE",
             "secret",
             "The file with the cluster's secrets, or `environment` for the variable `FILEREPLICATION_SECRETS`.");
-    public static final String SOCKET = option(
-            "node.socket", "FILE", ControlSocket.DEFAULT_NAME, "The control socket, with a name of up to 80 bytes.");
+    public static final String SOCKET =
+            option("node.socket", "FILE", SOCKET_NAME, "The control socket, with a name of up to 80 bytes.");
     public static final String HTTP = option(
             "node.http",
             "HOST:PORT",
@@ -105,7 +112,7 @@ public final class NodeKeys {
     public static final String TLS_TRUST =
             setting("node.tls.trust", "FILE", "", "The PEM file with the certificates of the trusted authorities.");
 
-    static final Set<String> KNOWN = Collections.unmodifiableSet(TABLE.keySet());
+    public static final Set<String> KNOWN = Collections.unmodifiableSet(TABLE.keySet());
 
     private NodeKeys() {}
 
@@ -141,7 +148,7 @@ public final class NodeKeys {
         return values.getOrDefault(key, preset(key));
     }
 
-    static String preset(String key) {
+    public static String preset(String key) {
         return Objects.requireNonNull(TABLE.get(key), key).preset();
     }
 

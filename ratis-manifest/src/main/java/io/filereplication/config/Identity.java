@@ -1,11 +1,9 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
-import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
@@ -37,7 +35,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The first id is not random, because all members must bootstrap the group with the same ids.
  */
-final class Identity {
+public final class Identity {
     private static final String FILE_NAME = "node-id";
     /** Consonants and digits, so that an id spells no word and has no ambiguous characters. */
     private static final String LETTERS = "bcdfghjkmnpqrstvwxz2456789";
@@ -46,11 +44,11 @@ final class Identity {
 
     private Identity() {}
 
-    /** The names of this machine. The variable {@code HOSTNAME} overrides the lookup. */
-    static Set<String> names() {
-        String variable = System.getenv("HOSTNAME");
-        if (variable != null && !variable.isBlank()) {
-            return Set.of(variable);
+    /** The names of this machine: {@code configured}, or else the variable {@code HOSTNAME}, or else the host name. */
+    static Set<String> names(String configured) {
+        String given = configured.isBlank() ? System.getenv("HOSTNAME") : configured;
+        if (given != null && !given.isBlank()) {
+            return Set.of(given);
         }
         try {
             return Set.of(InetAddress.getLocalHost().getHostName());
@@ -93,14 +91,14 @@ final class Identity {
     }
 
     /** Returns the id that an earlier start has made, or null. {@code log} is the group's Raft directory. */
-    static @Nullable String stored(Path log) throws CommandFailure {
+    static @Nullable String stored(Path log) throws IOException {
         Path file = log.resolve(FILE_NAME);
         try {
             return Files.readString(file).strip();
         } catch (NoSuchFileException e) {
             return null;
         } catch (IOException e) {
-            throw ExitCode.FAILED.because("This node's id cannot be read: " + Reasons.of(e), e);
+            throw new IOException("This node's id cannot be read: " + Reasons.of(e), e);
         }
     }
 
@@ -108,7 +106,7 @@ final class Identity {
      * Generates a new id after the loss of {@code lost}, and stores it durably. The rest of the old log moves to
      * {@code lost-<id>}. The node must be closed.
      */
-    static String renew(Path log, String lost) throws CommandFailure {
+    public static String renew(Path log, String lost) throws IOException {
         StringBuilder id = new StringBuilder(
                         stored(log) == null
                                 ? lost
@@ -126,7 +124,7 @@ final class Identity {
                     out -> out.write(id.toString().getBytes(StandardCharsets.UTF_8)));
             return id.toString();
         } catch (IOException e) {
-            throw ExitCode.FAILED.because("This node's new id cannot be written: " + Reasons.of(e), e);
+            throw new IOException("This node's new id cannot be written: " + Reasons.of(e), e);
         }
     }
 

@@ -1,8 +1,6 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
 import io.filereplication.disk.ReadAccess;
-import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ExitCode;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -43,14 +41,14 @@ public enum Readers {
     }
 
     /** Parses the setting. Returns null if it is not set. */
-    static @Nullable Readers of(String text) throws CommandFailure {
+    static @Nullable Readers of(String text) {
         if (text.isBlank()) {
             return null;
         }
         try {
             return valueOf(SettingText.plain(text).toUpperCase(Locale.ROOT));
         } catch (IllegalArgumentException e) {
-            throw ExitCode.USAGE.because(NodeKeys.READERS + " is '" + text + "': write owner, group or everyone", e);
+            throw new SettingException(NodeKeys.READERS + " is '" + text + "': write owner, group or everyone", e);
         }
     }
 
@@ -60,7 +58,7 @@ public enum Readers {
      *
      * @param privateFiles if one of them is below the root, the files keep the permissions of the umask
      */
-    public void admitTo(Path root, Parameters parameters, List<Path> privateFiles) throws IOException {
+    void admitTo(Path root, Parameters parameters, List<Path> privateFiles) throws IOException {
         Path exposed = this == OWNER ? null : firstBelow(root.toRealPath(), privateFiles);
         if (exposed == null) {
             parameters.put(ReadAccess.PARAMETER, access, ReadAccess.class);

@@ -1,6 +1,5 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
-import io.filereplication.plugin.FileReplicationConfigKeys;
 import java.lang.reflect.Field;
 import java.util.List;
 import java.util.Map;
@@ -18,14 +17,12 @@ import org.apache.ratis.trace.TraceConfigKeys;
  * The names of all settings, so that a mistyped setting is not silently ignored. They are read from the classes that
  * define them.
  */
-final class KnownSettings {
+public final class KnownSettings {
     private static final String KEY_SUFFIX = "_KEY";
     private static final String DEFAULT_SUFFIX = "_DEFAULT";
-    private static final String REPLICATION = FileReplicationConfigKeys.PREFIX + ".";
+    private static final String REPLICATION = "file.replication.";
     private static final String RATIS = "raft.";
     /** Maps each key to its default, or to an empty string if it has none. */
-    private static final Map<String, Object> OF_REPLICATION = keys(FileReplicationConfigKeys.class);
-
     private static final Map<String, Object> OF_RATIS = keys(
             RaftConfigKeys.class,
             RaftServerConfigKeys.class,
@@ -36,46 +33,51 @@ final class KnownSettings {
     /** The end of a member's address. */
     private static final Pattern PORTS = Pattern.compile(":\\d+:\\d+");
 
-    private KnownSettings() {}
+    private final Map<String, Object> ofReplication;
+
+    /** {@code replicationKeys} is {@code FileReplicationConfigKeys}, which is in a package above this one. */
+    public KnownSettings(Class<?> replicationKeys) {
+        ofReplication = keys(replicationKeys);
+    }
 
     /**
      * Returns true if {@code key} may be a setting. Accepts every key of Ratis, because clusters run with keys that
      * Ratis ignores.
      */
-    static boolean has(String key) {
-        return NodeKeys.KNOWN.contains(key) || OF_REPLICATION.containsKey(key) || key.startsWith(RATIS);
+    public boolean has(String key) {
+        return NodeKeys.KNOWN.contains(key) || ofReplication.containsKey(key) || key.startsWith(RATIS);
     }
 
     /** Returns true if Ratis ignores {@code key}. */
-    static boolean isIgnored(String key) {
+    boolean isIgnored(String key) {
         return key.startsWith(RATIS) && !OF_RATIS.containsKey(key);
     }
 
     /** Returns true if {@code key} belongs to file replication. */
-    static boolean isOfReplication(String key) {
-        return OF_REPLICATION.containsKey(key);
+    public boolean isOfReplication(String key) {
+        return ofReplication.containsKey(key);
     }
 
     /**
      * Returns the default of a setting of Ratis or of file replication, which shows its type. Otherwise returns an
      * empty string.
      */
-    static Object preset(String key) {
-        return OF_REPLICATION.getOrDefault(key, OF_RATIS.getOrDefault(key, ""));
+    public Object preset(String key) {
+        return ofReplication.getOrDefault(key, OF_RATIS.getOrDefault(key, ""));
     }
 
     /** Returns a hint for the unknown {@code key}: similar keys, or the likely mistake. */
-    static String candidates(String key, String value) {
+    String candidates(String key, String value) {
         if (PORTS.matcher(value).find()) {
             return "to continue a list of members, end the line with a backslash, or add another line that begins with "
                     + NodeKeys.PEERS + " =";
         }
         if (key.startsWith(REPLICATION)) {
             int part = key.indexOf('.', REPLICATION.length());
-            List<String> beside = OF_REPLICATION.keySet().stream()
+            List<String> beside = ofReplication.keySet().stream()
                     .filter(known -> part > 0 && known.startsWith(key.substring(0, part)))
                     .toList();
-            return "known are " + (beside.isEmpty() ? OF_REPLICATION.keySet() : beside);
+            return "known are " + (beside.isEmpty() ? ofReplication.keySet() : beside);
         }
         return "known are " + new TreeSet<>(NodeKeys.KNOWN) + ", those of " + REPLICATION + "* and those of Ratis, "
                 + RATIS + "*";

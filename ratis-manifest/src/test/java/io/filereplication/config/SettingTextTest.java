@@ -1,9 +1,8 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.filereplication.node.control.CommandFailure;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -22,7 +21,7 @@ class SettingTextTest {
 
     private final List<String> warnings = new ArrayList<>();
 
-    private Path path(String key, String text) throws CommandFailure {
+    private Path path(String key, String text) {
         return SettingText.path(home, key, text, warnings::add);
     }
 
@@ -101,7 +100,7 @@ class SettingTextTest {
     @ValueSource(strings = {"~ann/files", "$HOME/files", "/data/${USER}", "/data/files # on the large disk"})
     void aPathThatCanMeanSomethingElseIsRejected(String text) {
         assertThatThrownBy(() -> path(KEY, text))
-                .isInstanceOf(CommandFailure.class)
+                .isInstanceOf(SettingException.class)
                 .hasMessageStartingWith(KEY + " is '" + text + "': ");
     }
 }

@@ -1,8 +1,6 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
-import io.filereplication.node.control.CommandFailure;
-import io.filereplication.node.control.ExitCode;
-import io.filereplication.plugin.FileReplicationConfigKeys;
+import io.filereplication.setup.EffectiveValue;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -42,18 +40,18 @@ public final class SettingText {
 
     private SettingText() {}
 
-    static String trimmed(String text) {
+    public static String trimmed(String text) {
         return OUTER_BLANKS.matcher(text).replaceAll("");
     }
 
     /** Returns the text without white space and quotes around it. */
-    static String plain(String text) {
+    public static String plain(String text) {
         var quoted = QUOTED.matcher(trimmed(text));
         return quoted.matches() ? trimmed(quoted.group(1)) : trimmed(text);
     }
 
     /** Parses a boolean. Returns null if the text is neither yes nor no. */
-    static @Nullable Boolean flag(String text) {
+    public static @Nullable Boolean flag(String text) {
         String word = plain(text).toLowerCase(Locale.ROOT);
         if (YES.contains(word)) {
             return true;
@@ -64,7 +62,7 @@ public final class SettingText {
     /** Returns a size in a form that Ratis reads. Any other text stays, for the error of its reader. */
     static String size(String text) {
         try {
-            return FileReplicationConfigKeys.parseSize(plain(text)).getInput();
+            return EffectiveValue.parseSize(plain(text)).getInput();
         } catch (IllegalArgumentException notASize) {
             return plain(text);
         }
@@ -77,11 +75,11 @@ public final class SettingText {
      *
      * @param key the setting or the option
      */
-    public static Path path(Path base, String key, String text) throws CommandFailure {
+    public static Path path(Path base, String key, String text) {
         return path(base, key, text, LOG::warn);
     }
 
-    static Path path(Path base, String key, String text, Consumer<String> warnings) throws CommandFailure {
+    public static Path path(Path base, String key, String text, Consumer<String> warnings) {
         String plain = plain(text);
         boolean isBelowHome = plain.equals("~") || plain.startsWith("~/");
         String home = System.getProperty("user.home", "");
@@ -98,7 +96,7 @@ public final class SettingText {
             return literal;
         }
         if (doubt != null) {
-            throw ExitCode.USAGE.because(key + " is '" + text + "': " + doubt);
+            throw new SettingException(key + " is '" + text + "': " + doubt);
         }
         return meant;
     }

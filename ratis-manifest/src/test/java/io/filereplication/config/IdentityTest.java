@@ -1,4 +1,4 @@
-package io.filereplication.node.config;
+package io.filereplication.config;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
