@@ -667,6 +667,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         serving,
                         new RaftInterceptors(
                                 GrpcConfigKeys.Server.servicesCustomizer(installedIn),
+                                server::get,
                                 interceptors(
                                         shared.properties, server, opened, addresses, shipping, onDemand, mismatch)));
                 ServerInspection setup = new ServerInspection(
@@ -696,7 +697,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             interceptors.add(
                     new SnapshotConfigurationFix(group -> groups.find(group) == null ? null : local.division(group)));
             interceptors.add(new AppendEntriesFix(local::get));
-            interceptors.add(new StaleMatchIndexFix(properties, group -> groups.participation(group) != null, group -> {
+            interceptors.add(new StaleMatchIndexFix(group -> {
                 Participation participation = groups.participation(group);
                 return participation != null && participation.standing().is(Standing.Kind.RECOVERING);
             }));

@@ -5,8 +5,12 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Collection;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Queue;
+import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
@@ -57,22 +61,15 @@ public final class AppendEntriesFix implements ServerInterceptor {
     private static final Executor SOON = Timeouts.after(Duration.ofMillis(1));
 
     private final Supplier<@Nullable RaftServer> server;
-    private final Collection<Replacement> replacements = new ConcurrentLinkedQueue<>();
+    /**
+     * The first index of each replacement of an earlier leader's entries that is not on the disk yet. The key is not
+     * the group's id, because a replacement never ends if its log is closed, and the group may be added again.
+     */
+    private final Map<RaftLog, Collection<Long>> replacements = Collections.synchronizedMap(new WeakHashMap<>());
 
     /** {@code server} returns null until the server is known; until then, confirmations pass unchecked. */
     public AppendEntriesFix(Supplier<@Nullable RaftServer> server) {
         this.server = server;
-    }
-
-    /** Entries of an earlier leader that Ratis is replacing on the disk. Compared by identity. */
-    private static final class Replacement {
-        private final RaftGroupId group;
-        private final long first;
-
-        Replacement(RaftGroupId group, long first) {
-            this.group = group;
-            this.first = first;
-        }
     }
 
     @Override
@@ -114,8 +111,8 @@ public final class AppendEntriesFix implements ServerInterceptor {
         if (running == null || log == null || first.isEmpty()) {
             return;
         }
-        Replacement replacement = new Replacement(RaftGroupId.valueOf(group.getId()), first.getAsLong());
-        replacements.add(replacement);
+        Collection<Long> pending = replacements.computeIfAbsent(log, absent -> new ConcurrentLinkedQueue<>());
+        pending.add(first.getAsLong());
         TermIndex last = TermIndex.valueOf(request.getEntries(request.getEntriesCount() - 1));
         CompletableFuture<?> done;
         try {
@@ -130,7 +127,7 @@ public final class AppendEntriesFix implements ServerInterceptor {
             Throwable cause = error == null ? null : JavaUtils.unwrapCompletionException(error);
             boolean logFailed = cause instanceof IOException && !isRejected(cause) && log.contains(last);
             if (!logFailed) {
-                replacements.remove(replacement);
+                pending.remove(first.getAsLong());
             }
         });
     }
@@ -194,15 +191,16 @@ public final class AppendEntriesFix implements ServerInterceptor {
     }
 
     private long lastOnDisk(RaftServer running, RaftGroupIdProto group) {
-        RaftGroupId id = RaftGroupId.valueOf(group.getId());
+        RaftLog log = log(running, group);
+        if (log == null) {
+            return RaftLog.INVALID_LOG_INDEX;
+        }
         // Must be read before the flush index, which is right when a replacement has ended.
-        long unreplaced = replacements.stream()
-                .filter(replacement -> replacement.group.equals(id))
-                .mapToLong(replacement -> replacement.first - 1)
+        long unreplaced = replacements.getOrDefault(log, List.of()).stream()
+                .mapToLong(first -> first - 1)
                 .min()
                 .orElse(Long.MAX_VALUE);
-        RaftLog log = log(running, group);
-        return log == null ? RaftLog.INVALID_LOG_INDEX : Math.min(unreplaced, log.getFlushIndex());
+        return Math.min(unreplaced, log.getFlushIndex());
     }
 
     /**

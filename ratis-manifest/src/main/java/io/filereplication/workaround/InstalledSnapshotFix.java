@@ -1,9 +1,10 @@
 package io.filereplication.workaround;
 
 import java.io.IOException;
+import java.util.Collections;
 import java.util.Map;
+import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
@@ -48,7 +49,8 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
 
     private final Supplier<@Nullable RaftServer> server;
     private final Function<RaftGroupId, @Nullable Downloading> unwrapped;
-    private final Map<RaftGroupId, CompletableFuture<Long>> truncations = new ConcurrentHashMap<>();
+    /** The key is not the group's id, because a truncation never ends if its log is closed. */
+    private final Map<RaftLog, CompletableFuture<Long>> truncations = Collections.synchronizedMap(new WeakHashMap<>());
 
     /**
      * Creates the fix for all groups of a server.
@@ -79,7 +81,7 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
             return true;
         }
         RaftGroupId id = RaftGroupId.valueOf(group.getId());
-        CompletableFuture<Long> before = truncations.get(id);
+        CompletableFuture<Long> before = truncations.get(log);
         if (before != null && !before.isDone()) {
             return false;
         }
@@ -100,7 +102,7 @@ public final class InstalledSnapshotFix extends SnapshotInterceptor {
                 end,
                 own);
         try {
-            truncations.put(id, log.truncate(end.getIndex()));
+            truncations.put(log, log.truncate(end.getIndex()));
         } catch (IllegalStateException e) {
             LOG.debug("Another thread writes to the log just now", e);
         }

@@ -1,10 +1,8 @@
 package io.filereplication.workaround;
 
-import java.net.InetSocketAddress;
 import java.util.concurrent.Executor;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
-import org.apache.ratis.thirdparty.io.grpc.Grpc;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
@@ -33,12 +31,6 @@ public abstract class SnapshotInterceptor implements ServerInterceptor {
         private Call(ServerCall<Q, ?> call, ServerCall.Listener<Q> ratis) {
             super(ratis);
             this.call = call;
-        }
-
-        /** Returns true if the call has arrived at this local port. */
-        boolean isAtPort(int port) {
-            return call.getAttributes().get(Grpc.TRANSPORT_ATTR_LOCAL_ADDR) instanceof InetSocketAddress local
-                    && local.getPort() == port;
         }
 
         /** Ends the call at once. The sender retries. */

@@ -1,14 +1,11 @@
 package io.filereplication.workaround;
 
 import java.util.function.Predicate;
-import org.apache.ratis.RaftConfigKeys;
-import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
@@ -19,32 +16,26 @@ import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 
 /**
  * Lets a follower catch up whose log is shorter than the leader's match index for it. In Ratis 3.3.0, each
- * {@code INCONSISTENCY} reply to a heartbeat resets the next index to that stale match index, and so undoes the reply
- * to an append, possibly for ever.
+ * {@code INCONSISTENCY} reply to a heartbeat resets the next index to that stale match index, so the next heartbeat
+ * fails too. The leader pauses after each error, until it has time only for heartbeats, and sends no entry any more.
  *
- * <p>The fix turns these replies into {@code SUCCESS}, which confirms nothing: the reply has no match index, and its
- * RPC stays unsuccessful, so it does not count for a read index either. The next append finds the end of the log. A
- * node causes one when it opens its writer session.
+ * <p>The fix turns every second one of these replies into {@code SUCCESS}, which ends the pauses and confirms nothing:
+ * the reply has no match index, and its RPC stays unsuccessful, so it does not count for a read index either. The next
+ * append finds the end of the log. A node causes one when it opens its writer session.
  *
- * <p>Other followers keep the original reply, because it tells the leader of an idle group that an append was lost. So
- * do the groups without files of a program that has its own RPC type. Its log appender may recover from exactly this
- * reply, as ArcadeDB's does, and no writer session would cause an append there.
+ * <p>The other replies must stay, because a follower cannot know that the match index is stale: the leader also
+ * remembers the commit index of a former member, whose match index starts anew. Only the original reply tells the
+ * leader of an idle group that an append was lost. A program's own log appender may also recover from it.
  */
 public final class StaleMatchIndexFix implements ServerInterceptor {
-    private final boolean hasRatisAppender;
-    private final Predicate<RaftGroupId> hasFiles;
     private final Predicate<RaftGroupId> hasLostEntries;
 
     /**
-     * @param hasFiles true for a group whose log has a manifest. Must not block
      * @param hasLostEntries true while this node knows that its log of the group is shorter than it was. Must not
      *     block. The fix also notices a loss by itself if the leader remembers a commit index of this node that the log
      *     does not reach
      */
-    public StaleMatchIndexFix(
-            RaftProperties properties, Predicate<RaftGroupId> hasFiles, Predicate<RaftGroupId> hasLostEntries) {
-        this.hasRatisAppender = RaftConfigKeys.Rpc.type(properties, message -> {}) instanceof SupportedRpcType;
-        this.hasFiles = hasFiles;
+    public StaleMatchIndexFix(Predicate<RaftGroupId> hasLostEntries) {
         this.hasLostEntries = hasLostEntries;
     }
 
@@ -76,6 +67,8 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
     /** The replies of one call, which has one group. */
     private final class Replies<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private volatile long rememberedCommit = RaftLog.INVALID_LOG_INDEX;
+        /** True if the leader got the original reply to the last rejected heartbeat. */
+        private volatile boolean wasOriginal;
 
         Replies(ServerCall<Q, R> call) {
             super(call);
@@ -84,24 +77,26 @@ public final class StaleMatchIndexFix implements ServerInterceptor {
         @Override
         @SuppressWarnings("unchecked") // The corrected reply has the type of the original.
         public void sendMessage(R message) {
-            if (message instanceof AppendEntriesReplyProto reply && resetsNextIndex(reply)) {
-                super.sendMessage((R) reply.toBuilder()
-                        .setResult(AppendResult.SUCCESS)
-                        .setMatchIndex(RaftLog.INVALID_LOG_INDEX)
-                        .build());
-            } else {
-                super.sendMessage(message);
-            }
+            super.sendMessage(message instanceof AppendEntriesReplyProto reply ? (R) corrected(reply) : message);
         }
 
-        private boolean resetsNextIndex(AppendEntriesReplyProto reply) {
+        private AppendEntriesReplyProto corrected(AppendEntriesReplyProto reply) {
             if (!reply.getIsHearbeat() || reply.getResult() != AppendResult.INCONSISTENCY) {
-                return false;
+                return reply;
             }
+            wasOriginal = !wasOriginal || !isAfterLoss(reply);
+            return wasOriginal
+                    ? reply
+                    : reply.toBuilder()
+                            .setResult(AppendResult.SUCCESS)
+                            .setMatchIndex(RaftLog.INVALID_LOG_INDEX)
+                            .build();
+        }
+
+        private boolean isAfterLoss(AppendEntriesReplyProto reply) {
             RaftGroupId group =
                     RaftGroupId.valueOf(reply.getServerReply().getRaftGroupId().getId());
-            return (hasRatisAppender || hasFiles.test(group))
-                    && (rememberedCommit >= reply.getNextIndex() || hasLostEntries.test(group));
+            return rememberedCommit >= reply.getNextIndex() || hasLostEntries.test(group);
         }
     }
 }

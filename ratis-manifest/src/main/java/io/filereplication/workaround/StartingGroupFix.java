@@ -4,7 +4,6 @@ import java.io.IOException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
-import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.LifeCycle;
@@ -30,19 +29,11 @@ public final class StartingGroupFix extends SnapshotInterceptor {
     @Override
     protected InstallSnapshotRequestProto onRequest(InstallSnapshotRequestProto request, Call<?> call) {
         RaftServer known = server.get();
-        RaftRpcRequestProto header = request.getServerRequest();
-        RaftGroupId group = ProtoUtils.toRaftGroupId(header.getRaftGroupId());
-        if (known != null && isRecipient(known, header, call) && !hasStarted(known, group)) {
+        RaftGroupId group = ProtoUtils.toRaftGroupId(request.getServerRequest().getRaftGroupId());
+        if (known != null && known.getLifeCycleState() == LifeCycle.State.RUNNING && !hasStarted(known, group)) {
             call.reject(group + " is missing or still starting on " + known.getId());
         }
         return request;
-    }
-
-    /** An application may use its {@code Parameters}, and thus this interceptor, for another server too. */
-    private static boolean isRecipient(RaftServer server, RaftRpcRequestProto header, Call<?> call) {
-        return server.getLifeCycleState() == LifeCycle.State.RUNNING
-                && server.getId().toByteString().equals(header.getReplyId())
-                && call.isAtPort(server.getServerRpc().getInetSocketAddress().getPort());
     }
 
     /** The public state cannot tell, because a group without members stays {@code STARTING} until it gets entries. */

@@ -186,7 +186,7 @@ class FollowerLogTest {
      * read from these fields.
      */
     @Test
-    void aHeartbeatAfterALossNeitherResetsTheNextIndexNorConfirmsAnything() throws Exception {
+    void aRepeatedHeartbeatAfterALossSucceedsButConfirmsNothing() throws Exception {
         LogEntryProto lost = configuration(SECOND_TERM, 3);
         assertThat(ask(FIRST_TERM, null, configuration(FIRST_TERM, 0))).isEqualTo(AppendResult.SUCCESS);
         assertThat(ask(SECOND_TERM, lost)).isEqualTo(AppendResult.INCONSISTENCY);

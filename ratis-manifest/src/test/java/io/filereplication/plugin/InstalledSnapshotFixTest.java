@@ -41,6 +41,7 @@ import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.StateMachineLogEntryProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -58,6 +59,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
+import org.apache.ratis.util.CodeInjectionForTesting;
 import org.apache.ratis.util.LifeCycle;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
@@ -65,6 +67,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * A server accepts entries that are never committed, and then installs a snapshot that ends among them. Later it leads
@@ -75,6 +79,8 @@ import org.junit.jupiter.api.io.TempDir;
 class InstalledSnapshotFixTest {
     private static final long FIRST_TERM = 1_000;
     private static final long SECOND_TERM = 2_000;
+    /** The entry point of Ratis's log worker. */
+    private static final String LOG_WRITER = "SegmentedRaftLogWorker.runWorker";
 
     @TempDir
     Path directory;
@@ -128,6 +134,41 @@ class InstalledSnapshotFixTest {
         assertThat(append(server, FIRST_TERM, last, word(FIRST_TERM, 4, "kept 4")))
                 .isEqualTo(AppendResult.SUCCESS);
         await().atMost(Duration.ofSeconds(60)).until(() -> words(server).equals(List.of("kept 1", "kept 2")));
+    }
+
+    /** Ratis never completes the truncation of a log that it has closed before. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aGroupThatIsAddedAgainDoesNotWaitForATruncationOfItsFormerLog(boolean isForSnapshot) throws Exception {
+        LogEntryProto start = configuration(FIRST_TERM, 0, peers);
+        LogEntryProto replacing = word(SECOND_TERM, 1, "kept 1");
+        try (RaftServer before = start(0, true)) {
+            assertThat(append(before, FIRST_TERM, null, start, word(FIRST_TERM, 1, "lost 1")))
+                    .isEqualTo(AppendResult.SUCCESS);
+        }
+        RaftServer server;
+        CompletableFuture<Boolean> disk = new CompletableFuture<>();
+        CodeInjectionForTesting.put(LOG_WRITER, (self, other, arguments) -> disk.join());
+        try {
+            server = start(0, true);
+            if (isForSnapshot) {
+                assertThat(install(server, replacing, "kept 1")).isNull();
+            } else {
+                assertThat(append(server, SECOND_TERM, start, replacing)).isEqualTo(AppendResult.INCONSISTENCY);
+            }
+            server.groupManagement(
+                    GroupManagementRequest.newRemove(ClientId.randomId(), server.getId(), 1, group, true, false));
+        } finally {
+            disk.complete(true);
+            CodeInjectionForTesting.remove(LOG_WRITER);
+        }
+
+        server.groupManagement(GroupManagementRequest.newAdd(
+                ClientId.randomId(), server.getId(), 2, RaftGroup.valueOf(group, peers), true));
+
+        assertThat(install(server, replacing, "kept 1")).isEqualTo(InstallSnapshotResult.SUCCESS);
+        assertThat(append(server, SECOND_TERM, replacing, word(SECOND_TERM, 2, "kept 2")))
+                .isEqualTo(AppendResult.SUCCESS);
     }
 
     private List<String> stateOfTheOtherServer(boolean isFixed) throws Exception {

@@ -2,9 +2,7 @@ package io.filereplication.workaround;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import org.apache.ratis.RaftConfigKeys;
-import org.apache.ratis.conf.Parameters;
-import org.apache.ratis.conf.RaftProperties;
+import java.util.List;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
@@ -15,9 +13,6 @@ import org.apache.ratis.proto.RaftProtos.RaftRpcReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftGroupId;
-import org.apache.ratis.rpc.RpcFactory;
-import org.apache.ratis.rpc.RpcType;
-import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
@@ -38,43 +33,19 @@ class StaleMatchIndexFixTest {
     private static final AppendEntriesReplyProto HARMLESS =
             INCONSISTENT.toBuilder().setResult(AppendResult.SUCCESS).build();
 
-    private final RaftProperties properties = new RaftProperties();
-    private boolean hasFiles;
-
-    public static final class OwnRpc implements RpcType {
-        @Override
-        public String name() {
-            return "GRPC";
-        }
-
-        @Override
-        public RpcFactory newFactory(Parameters parameters) {
-            return SupportedRpcType.GRPC.newFactory(parameters);
-        }
-    }
-
     @Test
-    void aProgramsOwnAppenderGetsTheOriginalReplyUnlessTheGroupHasFiles() {
-        properties.set(RaftConfigKeys.Rpc.TYPE_KEY, OwnRpc.class.getName());
-        assertThat(sent(INCONSISTENT, false, 10)).isEqualTo(INCONSISTENT);
-
-        hasFiles = true;
-        assertThat(sent(INCONSISTENT, false, 10)).isEqualTo(HARMLESS);
-    }
-
-    @Test
-    void aNodeThatKnowsOfItsLossDoesNotResetTheNextIndex() {
-        assertThat(sent(INCONSISTENT, true, 9)).isEqualTo(HARMLESS);
+    void aNodeThatKnowsOfItsLossReplacesEverySecondRejection() {
+        assertThat(sent(INCONSISTENT, true, 9)).containsExactly(INCONSISTENT, HARMLESS, INCONSISTENT, HARMLESS);
     }
 
     @Test
     void theLeadersMemoryProvesALossToo() {
-        assertThat(sent(INCONSISTENT, false, 10)).isEqualTo(HARMLESS);
+        assertThat(sent(INCONSISTENT, false, 10)).containsExactly(INCONSISTENT, HARMLESS, INCONSISTENT, HARMLESS);
     }
 
     @Test
     void aFollowerThatIsOnlyBehindSaysSo() {
-        assertThat(sent(INCONSISTENT, false, 9)).isEqualTo(INCONSISTENT);
+        assertThat(sent(INCONSISTENT, false, 9)).containsOnly(INCONSISTENT);
     }
 
     @Test
@@ -83,21 +54,24 @@ class StaleMatchIndexFixTest {
                 INCONSISTENT.toBuilder().setIsHearbeat(false).build();
         AppendEntriesReplyProto toFormerLeader =
                 INCONSISTENT.toBuilder().setResult(AppendResult.NOT_LEADER).build();
-        assertThat(sent(toEntries, true, 10)).isEqualTo(toEntries);
-        assertThat(sent(toFormerLeader, true, 10)).isEqualTo(toFormerLeader);
+        assertThat(sent(toEntries, true, 10)).containsOnly(toEntries);
+        assertThat(sent(toFormerLeader, true, 10)).containsOnly(toFormerLeader);
     }
 
-    /** Returns the reply that the leader gets if Ratis sends {@code reply}. */
-    private AppendEntriesReplyProto sent(AppendEntriesReplyProto reply, boolean knowsLoss, long rememberedCommit) {
+    /** Returns the replies that the leader gets if Ratis sends {@code reply} four times. */
+    private static List<AppendEntriesReplyProto> sent(
+            AppendEntriesReplyProto reply, boolean knowsLoss, long rememberedCommit) {
         var call = new RecordedCall<>(RaftServerProtocolServiceGrpc.getAppendEntriesMethod());
-        new StaleMatchIndexFix(properties, group -> hasFiles, group -> knowsLoss && group.equals(GROUP))
-                .interceptCall(call, new Metadata(), (started, headers) -> replying(started, reply))
-                .onMessage(AppendEntriesRequestProto.newBuilder()
-                        .setServerRequest(RaftRpcRequestProto.newBuilder().setReplyId(ByteString.copyFromUtf8("n1")))
-                        .addCommitInfos(commit("leader", 50))
-                        .addCommitInfos(commit("n1", rememberedCommit))
-                        .build());
-        return call.replies.get(0);
+        var requests = new StaleMatchIndexFix(group -> knowsLoss && group.equals(GROUP))
+                .interceptCall(call, new Metadata(), (started, headers) -> replying(started, reply));
+        for (int i = 0; i < 4; i++) {
+            requests.onMessage(AppendEntriesRequestProto.newBuilder()
+                    .setServerRequest(RaftRpcRequestProto.newBuilder().setReplyId(ByteString.copyFromUtf8("n1")))
+                    .addCommitInfos(commit("leader", 50))
+                    .addCommitInfos(commit("n1", rememberedCommit))
+                    .build());
+        }
+        return call.replies;
     }
 
     private static <Q, R> ServerCall.Listener<Q> replying(ServerCall<Q, R> call, R reply) {

@@ -27,18 +27,12 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
-import org.apache.ratis.thirdparty.io.grpc.Attributes;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
-import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
-import org.apache.ratis.thirdparty.io.grpc.Grpc;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
-import org.apache.ratis.thirdparty.io.grpc.Metadata;
-import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.ClientCalls;
-import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.ProtoUtils;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -74,7 +68,7 @@ class StartingGroupFixTest {
     void aGroupIsAddedAlthoughASnapshotArrivesDuringItsStart(Transfer transfer) throws Exception {
         RaftProperties properties = member.properties();
         RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, transfer == Transfer.CHUNKS);
-        InstallSnapshotRequestProto request = request(transfer, member.peer());
+        InstallSnapshotRequestProto request = request(transfer);
         CompletableFuture<Status.Code> duringStart = new CompletableFuture<>();
         BaseStateMachine application = new BaseStateMachine() {
             @Override
@@ -106,30 +100,18 @@ class StartingGroupFixTest {
                 member.builder(RaftGroup.valueOf(group.getGroupId())).build().asRaftServer()) {
             server.start();
 
-            assertThat(send(request(Transfer.CHUNKS, member.peer()))).isEqualTo(Status.Code.OK);
+            assertThat(send(request(Transfer.CHUNKS))).isEqualTo(Status.Code.OK);
             assertFollowsLeader(server);
         }
     }
 
     @Test
-    void aRequestForAMissingGroupIsRejectedUnlessItIsForAnotherServer() throws Exception {
-        RaftPeer self = member.peer();
-        RaftPeer otherId = RaftPeer.newBuilder(self).setId("other").build();
-        RaftPeer otherPort =
-                RaftPeer.newBuilder(self).setAddress(leader.getAddress()).build();
-        StartingGroupFix fix;
+    void aRequestForAMissingGroupIsRejected() throws Exception {
         try (RaftServer server = member.builder().build().asRaftServer()) {
-            fix = new StartingGroupFix(() -> server);
-            assertThat(rejects(fix, self))
-                    .as("the successor of a server that never ran")
-                    .isFalse();
             server.start();
 
-            assertThat(rejects(fix, self)).isTrue();
-            assertThat(rejects(fix, otherId)).isFalse();
-            assertThat(rejects(fix, otherPort)).isFalse();
+            assertThat(send(request(Transfer.CHUNKS))).isEqualTo(Status.Code.UNAVAILABLE);
         }
-        assertThat(rejects(fix, self)).as("the successor of a closed server").isFalse();
     }
 
     private void assertFollowsLeader(RaftServer server) throws IOException {
@@ -137,28 +119,13 @@ class StartingGroupFixTest {
                 .isEqualTo(LEADER_TERM);
     }
 
-    private boolean rejects(StartingGroupFix fix, RaftPeer recipient) {
-        var call = new RecordedCall<>(RaftServerProtocolServiceGrpc.getInstallSnapshotMethod());
-        var atRecipient = new SimpleForwardingServerCall<>(call) {
-            @Override
-            public Attributes getAttributes() {
-                return Attributes.newBuilder()
-                        .set(Grpc.TRANSPORT_ATTR_LOCAL_ADDR, NetUtils.createSocketAddr(recipient.getAddress()))
-                        .build();
-            }
-        };
-        fix.interceptCall(atRecipient, new Metadata(), (started, headers) -> new ServerCall.Listener<>() {})
-                .onMessage(request(Transfer.NOTIFICATION, recipient));
-        return call.closed.isDone();
-    }
-
-    private InstallSnapshotRequestProto request(Transfer transfer, RaftPeer recipient) {
+    private InstallSnapshotRequestProto request(Transfer transfer) {
         TermIndexProto position = TermIndex.valueOf(1, 10).toProto();
         InstallSnapshotRequestProto.Builder request = InstallSnapshotRequestProto.newBuilder()
                 .setLeaderTerm(LEADER_TERM)
                 .setServerRequest(RaftRpcRequestProto.newBuilder()
                         .setRequestorId(leader.getId().toByteString())
-                        .setReplyId(recipient.getId().toByteString())
+                        .setReplyId(member.peer().getId().toByteString())
                         .setRaftGroupId(ProtoUtils.toRaftGroupIdProtoBuilder(group.getGroupId())));
         if (transfer == Transfer.CHUNKS) {
             request.setSnapshotChunk(SnapshotChunkProto.newBuilder()

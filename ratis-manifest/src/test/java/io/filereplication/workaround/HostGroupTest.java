@@ -1,0 +1,244 @@
+package io.filereplication.workaround;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.filereplication.plugin.EmbeddedMember;
+import io.filereplication.plugin.FileReplicationPlugin;
+import io.filereplication.wire.ClusterSecrets;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.ratis.conf.Parameters;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.GroupManagementRequest;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftClientRequest;
+import org.apache.ratis.protocol.RaftGroup;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.SetConfigurationRequest;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.storage.RaftStorage.StartupOption;
+import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.statemachine.impl.BaseStateMachine;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The interceptors do not harm an application's own group. Its leader is a plain Ratis server. */
+@Tag("slow")
+class HostGroupTest {
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    /** After so many errors in a row, the leader pauses for longer than between two heartbeats. */
+    private static final int ERRORS_BEFORE_PAUSES = 5;
+
+    @TempDir
+    Path directory;
+
+    private final RaftGroupId group = RaftGroupId.randomId();
+    private final Deque<AutoCloseable> opened = new ArrayDeque<>();
+    private final Parameters parameters = new Parameters();
+    private final Network network = new Network();
+    private EmbeddedMember second;
+    private RaftPeer leading;
+    private RaftServer leader;
+
+    @BeforeEach
+    void startTheLeader() throws IOException {
+        GrpcConfigKeys.Server.setServicesCustomizer(parameters, (builder, types) -> builder.intercept(network));
+        second = EmbeddedMember.of("n2", directory);
+        EmbeddedMember first = EmbeddedMember.of("n1", directory);
+        leading = first.peer();
+        RaftProperties properties = first.properties();
+        properties.set(RaftServerConfigKeys.Rpc.REQUEST_TIMEOUT_KEY, "1s");
+        properties.set(
+                RaftServerConfigKeys.Log.Appender.RETRY_POLICY_KEY, "1ms," + ERRORS_BEFORE_PAUSES + ", 1100ms,1000");
+        leader = start(first, properties, new Parameters(), id -> new BaseStateMachine());
+        add(leader, leading);
+        await().atMost(TIMEOUT).until(() -> leader.getDivision(group).getInfo().isLeaderReady());
+    }
+
+    @AfterEach
+    void close() throws Exception {
+        while (!opened.isEmpty()) {
+            opened.pop().close();
+        }
+    }
+
+    @Test
+    void aFormerMemberJoinsAnIdleGroupAgainAlthoughTheFirstAppendIsLost() throws Exception {
+        RaftServer follower = startWithPlugin(second);
+        join(follower);
+        awaitCommitOn(follower);
+        setVoters(leading);
+        remove(follower);
+
+        network.losesNextAppend.set(true);
+        join(follower);
+
+        assertThat(network.losesNextAppend).isFalse();
+    }
+
+    /** With Ratis alone, the leader's pauses leave time only for heartbeats, which are all rejected. */
+    @Test
+    void aMemberThatHasLostItsLogCatchesUpAtTheNextWrite() throws Exception {
+        RaftServer follower = startWithPlugin(second);
+        add(follower, leading, asListener(second.peer()));
+        assertSucceeds(leader.setConfigurationAsync(new SetConfigurationRequest(
+                ClientId.randomId(), leader.getId(), group, 1, List.of(leading), List.of(asListener(second.peer())))));
+        awaitCommitOn(follower);
+
+        remove(follower);
+        add(follower, leading, asListener(second.peer()));
+        network.heartbeats.set(0);
+        await().atMost(TIMEOUT).until(() -> network.heartbeats.get() > ERRORS_BEFORE_PAUSES + 1);
+        write();
+
+        long last = leader.getDivision(group).getRaftLog().getLastCommittedIndex();
+        await().atMost(TIMEOUT)
+                .until(() -> follower.getDivision(group).getInfo().getLastAppliedIndex() >= last);
+    }
+
+    @Test
+    void aServerThatIsBuiltAgainWithTheSameParametersConfirmsEntries() throws Exception {
+        startWithPlugin(second);
+        opened.pop().close();
+        opened.pop().close();
+
+        join(startWithPlugin(second));
+    }
+
+    @Test
+    void anotherServerWithTheSameParametersConfirmsEntries() throws Exception {
+        startWithPlugin(EmbeddedMember.of("n3", directory));
+
+        join(start(second, second.properties(), parameters, id -> new BaseStateMachine()));
+    }
+
+    private RaftServer startWithPlugin(EmbeddedMember member) throws Exception {
+        RaftProperties properties = member.properties();
+        properties.set("raft.datastream.type", "NETTY");
+        properties.set("raft.netty.dataStream.host", "127.0.0.1");
+        properties.setInt("raft.netty.dataStream.port", member.dataPort());
+        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(properties, false);
+        FileReplicationPlugin plugin = FileReplicationPlugin.newBuilder()
+                .setServerId(member.peer().getId())
+                .setProperties(properties)
+                .setParameters(parameters)
+                .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")))
+                .build();
+        opened.push(plugin);
+        RaftServer server = start(member, properties, parameters, plugin.registry(id -> new BaseStateMachine()));
+        plugin.start(server);
+        return server;
+    }
+
+    private RaftServer start(
+            EmbeddedMember member, RaftProperties properties, Parameters objects, StateMachine.Registry registry)
+            throws IOException {
+        RaftServer server = RaftServer.newBuilder()
+                .setServerId(member.peer().getId())
+                .setProperties(properties)
+                .setParameters(objects)
+                .setStateMachineRegistry(registry)
+                .setOption(StartupOption.RECOVER)
+                .build();
+        opened.push(server);
+        server.start();
+        return server;
+    }
+
+    private void join(RaftServer follower) throws IOException {
+        add(follower);
+        setVoters(leading, second.peer());
+    }
+
+    private void add(RaftServer server, RaftPeer... peers) throws IOException {
+        assertSucceeds(server.groupManagementAsync(GroupManagementRequest.newAdd(
+                ClientId.randomId(), server.getId(), 1, RaftGroup.valueOf(group, peers), true)));
+    }
+
+    private void remove(RaftServer server) throws IOException {
+        assertSucceeds(server.groupManagementAsync(
+                GroupManagementRequest.newRemove(ClientId.randomId(), server.getId(), 1, group, true, false)));
+    }
+
+    private void setVoters(RaftPeer... voters) throws IOException {
+        assertSucceeds(leader.setConfigurationAsync(
+                new SetConfigurationRequest(ClientId.randomId(), leader.getId(), group, 1, List.of(voters))));
+    }
+
+    private void write() throws IOException {
+        assertSucceeds(leader.submitClientRequestAsync(RaftClientRequest.newBuilder()
+                .setClientId(ClientId.randomId())
+                .setServerId(leader.getId())
+                .setGroupId(group)
+                .setMessage(Message.valueOf("a write"))
+                .setType(RaftClientRequest.writeRequestType())
+                .build()));
+    }
+
+    /** Waits until the leader remembers that the follower has committed its whole log. */
+    private void awaitCommitOn(RaftServer follower) throws IOException {
+        RaftServer.Division division = leader.getDivision(group);
+        await().atMost(TIMEOUT)
+                .untilAsserted(() -> assertThat(division.getCommitInfos())
+                        .anyMatch(info ->
+                                info.getServer().getId().equals(follower.getId().toByteString())
+                                        && info.getCommitIndex()
+                                                == division.getRaftLog().getNextIndex() - 1));
+    }
+
+    private static RaftPeer asListener(RaftPeer peer) {
+        return RaftPeer.newBuilder(peer).setStartupRole(RaftPeerRole.LISTENER).build();
+    }
+
+    private static void assertSucceeds(CompletableFuture<RaftClientReply> reply) {
+        assertThat(reply).succeedsWithin(TIMEOUT).matches(RaftClientReply::isSuccess);
+    }
+
+    /** Sees the leader's requests before the plugin does. */
+    private static final class Network implements ServerInterceptor {
+        final AtomicBoolean losesNextAppend = new AtomicBoolean();
+        final AtomicInteger heartbeats = new AtomicInteger();
+
+        @Override
+        public <Q, R> ServerCall.Listener<Q> interceptCall(
+                ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+            return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
+                @Override
+                public void onMessage(Q message) {
+                    if (message instanceof AppendEntriesRequestProto request) {
+                        if (request.getEntriesCount() == 0) {
+                            heartbeats.incrementAndGet();
+                        } else if (losesNextAppend.getAndSet(false)) {
+                            call.request(1);
+                            return;
+                        }
+                    }
+                    super.onMessage(message);
+                }
+            };
+        }
+    }
+}
