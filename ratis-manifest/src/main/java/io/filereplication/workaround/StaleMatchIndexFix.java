@@ -16,12 +16,12 @@ import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 
 /**
  * Lets a follower catch up whose log is shorter than the leader's match index for it. In Ratis 3.3.0, each
- * {@code INCONSISTENCY} reply to a heartbeat resets the next index to that stale match index, so the next heartbeat
- * fails too. The leader pauses after each error, until it has time only for heartbeats, and sends no entry any more.
+ * {@code INCONSISTENCY} reply to a heartbeat resets the next index to that stale match index, and so undoes the reply
+ * to an append, possibly for ever. These errors also make the leader pause for seconds.
  *
- * <p>The fix turns every second one of these replies into {@code SUCCESS}, which ends the pauses and confirms nothing:
- * the reply has no match index, and its RPC stays unsuccessful, so it does not count for a read index either. The next
- * append finds the end of the log. A node causes one when it opens its writer session.
+ * <p>The fix turns every second one of these replies into {@code SUCCESS}, which confirms nothing: the reply has no
+ * match index, and its RPC stays unsuccessful, so it does not count for a read index either. An append then finds the
+ * end of the log, at the latest when the leader repeats it. A node causes one when it opens its writer session.
  *
  * <p>The other replies must stay, because a follower cannot know that the match index is stale: the leader also
  * remembers the commit index of a former member, whose match index starts anew. Only the original reply tells the

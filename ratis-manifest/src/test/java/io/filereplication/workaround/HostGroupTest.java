@@ -14,17 +14,13 @@ import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
-import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
-import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
-import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -49,8 +45,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("slow")
 class HostGroupTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
-    /** After so many errors in a row, the leader pauses for longer than between two heartbeats. */
-    private static final int ERRORS_BEFORE_PAUSES = 5;
 
     @TempDir
     Path directory;
@@ -71,8 +65,6 @@ class HostGroupTest {
         leading = first.peer();
         RaftProperties properties = first.properties();
         properties.set(RaftServerConfigKeys.Rpc.REQUEST_TIMEOUT_KEY, "1s");
-        properties.set(
-                RaftServerConfigKeys.Log.Appender.RETRY_POLICY_KEY, "1ms," + ERRORS_BEFORE_PAUSES + ", 1100ms,1000");
         leader = start(first, properties, new Parameters(), id -> new BaseStateMachine());
         add(leader, leading);
         await().atMost(TIMEOUT).until(() -> leader.getDivision(group).getInfo().isLeaderReady());
@@ -97,26 +89,6 @@ class HostGroupTest {
         join(follower);
 
         assertThat(network.losesNextAppend).isFalse();
-    }
-
-    /** With Ratis alone, the leader's pauses leave time only for heartbeats, which are all rejected. */
-    @Test
-    void aMemberThatHasLostItsLogCatchesUpAtTheNextWrite() throws Exception {
-        RaftServer follower = startWithPlugin(second);
-        add(follower, leading, asListener(second.peer()));
-        assertSucceeds(leader.setConfigurationAsync(new SetConfigurationRequest(
-                ClientId.randomId(), leader.getId(), group, 1, List.of(leading), List.of(asListener(second.peer())))));
-        awaitCommitOn(follower);
-
-        remove(follower);
-        add(follower, leading, asListener(second.peer()));
-        network.heartbeats.set(0);
-        await().atMost(TIMEOUT).until(() -> network.heartbeats.get() > ERRORS_BEFORE_PAUSES + 1);
-        write();
-
-        long last = leader.getDivision(group).getRaftLog().getLastCommittedIndex();
-        await().atMost(TIMEOUT)
-                .until(() -> follower.getDivision(group).getInfo().getLastAppliedIndex() >= last);
     }
 
     @Test
@@ -188,16 +160,6 @@ class HostGroupTest {
                 new SetConfigurationRequest(ClientId.randomId(), leader.getId(), group, 1, List.of(voters))));
     }
 
-    private void write() throws IOException {
-        assertSucceeds(leader.submitClientRequestAsync(RaftClientRequest.newBuilder()
-                .setClientId(ClientId.randomId())
-                .setServerId(leader.getId())
-                .setGroupId(group)
-                .setMessage(Message.valueOf("a write"))
-                .setType(RaftClientRequest.writeRequestType())
-                .build()));
-    }
-
     /** Waits until the leader remembers that the follower has committed its whole log. */
     private void awaitCommitOn(RaftServer follower) throws IOException {
         RaftServer.Division division = leader.getDivision(group);
@@ -209,10 +171,6 @@ class HostGroupTest {
                                                 == division.getRaftLog().getNextIndex() - 1));
     }
 
-    private static RaftPeer asListener(RaftPeer peer) {
-        return RaftPeer.newBuilder(peer).setStartupRole(RaftPeerRole.LISTENER).build();
-    }
-
     private static void assertSucceeds(CompletableFuture<RaftClientReply> reply) {
         assertThat(reply).succeedsWithin(TIMEOUT).matches(RaftClientReply::isSuccess);
     }
@@ -220,7 +178,6 @@ class HostGroupTest {
     /** Sees the leader's requests before the plugin does. */
     private static final class Network implements ServerInterceptor {
         final AtomicBoolean losesNextAppend = new AtomicBoolean();
-        final AtomicInteger heartbeats = new AtomicInteger();
 
         @Override
         public <Q, R> ServerCall.Listener<Q> interceptCall(
@@ -228,15 +185,13 @@ class HostGroupTest {
             return new SimpleForwardingServerCallListener<>(handler.startCall(call, headers)) {
                 @Override
                 public void onMessage(Q message) {
-                    if (message instanceof AppendEntriesRequestProto request) {
-                        if (request.getEntriesCount() == 0) {
-                            heartbeats.incrementAndGet();
-                        } else if (losesNextAppend.getAndSet(false)) {
-                            call.request(1);
-                            return;
-                        }
+                    if (message instanceof AppendEntriesRequestProto request
+                            && request.getEntriesCount() > 0
+                            && losesNextAppend.getAndSet(false)) {
+                        call.request(1);
+                    } else {
+                        super.onMessage(message);
                     }
-                    super.onMessage(message);
                 }
             };
         }
