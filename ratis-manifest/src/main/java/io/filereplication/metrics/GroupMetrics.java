@@ -70,7 +70,6 @@ public final class GroupMetrics implements AutoCloseable {
     private final Set<String> labelled = new HashSet<>();
 
     private @Nullable RatisMetricRegistry registry;
-    private Scheduler.@Nullable Cancellable next;
     private boolean closed;
 
     /**
@@ -134,7 +133,7 @@ public final class GroupMetrics implements AutoCloseable {
             }
         }
         registerLabelled(made, now);
-        next = scheduler.schedule(INTERVAL, this::tick);
+        scheduler.executeAgain(INTERVAL, this::tick);
     }
 
     private MetricRegistryInfo info() {
@@ -166,16 +165,17 @@ public final class GroupMetrics implements AutoCloseable {
         made.gauge(name, () -> value);
     }
 
-    /** Runs on the timer thread. */
     private void tick() {
         synchronized (this) {
             if (closed) {
                 return;
             }
-            next = scheduler.schedule(INTERVAL, this::tick);
         }
-        // If no worker is free, this reading is skipped. The next one comes soon.
-        boolean unused = scheduler.tryExecute(this::remember);
+        try {
+            remember();
+        } finally {
+            scheduler.executeAgain(INTERVAL, this::tick);
+        }
     }
 
     /** Retains a reading for later comparison, and updates the gauges of peers that have joined or left. */
@@ -223,9 +223,6 @@ public final class GroupMetrics implements AutoCloseable {
     @Override
     public synchronized void close() {
         closed = true;
-        if (next != null) {
-            next.cancel();
-        }
         if (registry != null) {
             registry = null;
             MetricRegistries.global().remove(info());

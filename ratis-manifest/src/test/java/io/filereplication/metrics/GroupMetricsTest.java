@@ -155,6 +155,7 @@ class GroupMetricsTest {
 
         assertThat(beans()).isEmpty();
         assertThat(registries()).isZero();
+        time.advance(GroupMetrics.INTERVAL);
         assertThat(time.timers()).isZero();
     }
 

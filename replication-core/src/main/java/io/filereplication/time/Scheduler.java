@@ -62,8 +62,8 @@ public interface Scheduler extends Ticker, AutoCloseable {
     }
 
     /**
-     * Like {@link #executeAfter}, for the next run of a periodic check. The check may run up to 125 ms earlier or
-     * later, together with others.
+     * Like {@link #executeAfter}, for the next run of a periodic check. The check may run up to half a second earlier
+     * or later, together with others.
      */
     default void executeAgain(Duration interval, Runnable check) {
         executeAfter(interval, check);

@@ -60,12 +60,14 @@ public final class SharedThreads {
     static final class Pool {
         final WorkerPool workers;
         final ScheduledThreadPoolExecutor timer;
+        final PeriodicChecks checks;
 
         Pool(String name) {
             workers = new WorkerPool(name);
             timer = new ScheduledThreadPoolExecutor(
                     1, body -> workers.own(new Thread(body, name + "-timer")), new ThreadPoolExecutor.DiscardPolicy());
             timer.setRemoveOnCancelPolicy(true);
+            checks = new PeriodicChecks(timer, workers.newExecutor(name + "-checks", Integer.MAX_VALUE));
         }
     }
 }

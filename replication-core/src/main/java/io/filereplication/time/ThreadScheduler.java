@@ -28,7 +28,6 @@ public final class ThreadScheduler implements Scheduler {
     /** Maximum time that {@link #close()} waits for the threads. */
     public static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(30);
 
-    private static final long TICK_NANOS = 250_000_000;
     private static final Logger LOG = LoggerFactory.getLogger(ThreadScheduler.class);
 
     private final SharedThreads threads;
@@ -83,17 +82,11 @@ public final class ThreadScheduler implements Scheduler {
         return timed;
     }
 
-    /**
-     * Waking a thread costs more than most checks, so those of all groups run at the same few moments of each second.
-     */
     @Override
-    public void executeAgain(Duration interval, Runnable check) {
-        executeAfter(aligned(interval, nanoTime()), check);
-    }
-
-    static Duration aligned(Duration interval, long nowNanos) {
-        long shift = TICK_NANOS / 2 - Math.floorMod(nowNanos + interval.toNanos() + TICK_NANOS / 2, TICK_NANOS);
-        return interval.toNanos() < TICK_NANOS ? interval : interval.plusNanos(shift);
+    public synchronized void executeAgain(Duration interval, Runnable check) {
+        if (!isClosed) {
+            shared.checks.add(interval, tasks, check);
+        }
     }
 
     private final class Timed implements Runnable, Cancellable {
@@ -154,6 +147,7 @@ public final class ThreadScheduler implements Scheduler {
             isClosed = true;
             List.copyOf(pending).forEach(Timed::cancel);
         }
+        shared.checks.forget(tasks);
         dueTasks.close();
         tasks.close();
         Deadline deadline = new Deadline(this, CLOSE_TIMEOUT);

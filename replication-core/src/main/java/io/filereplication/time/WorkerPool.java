@@ -177,22 +177,34 @@ public final class WorkerPool {
         /** Ignores the task after {@link #close}. */
         @Override
         public void execute(Runnable task) {
-            Objects.requireNonNull(task, "task");
-            boolean needsWorker;
-            synchronized (this) {
-                if (isClosed) {
-                    return;
-                }
-                waiting.add(task);
-                needsWorker = workerCount < maxWorkers;
-                if (needsWorker) {
-                    workerCount++;
-                }
-            }
-            if (needsWorker) {
+            if (add(task)) {
                 addRequest(this);
             }
             wakeWorker(); // also at the limit, because the thread for an earlier request may have failed to start
+        }
+
+        /** Like {@link #execute}, but the calling worker becomes the worker of this queue if that needs one. */
+        void executeOnCaller(Runnable task) {
+            if (add(task)) {
+                Thread.currentThread().setName(label);
+                runTasks();
+            } else {
+                wakeWorker();
+            }
+        }
+
+        /** Returns true if the caller must provide a worker. */
+        private synchronized boolean add(Runnable task) {
+            Objects.requireNonNull(task, "task");
+            if (isClosed) {
+                return false;
+            }
+            waiting.add(task);
+            if (workerCount == maxWorkers) {
+                return false;
+            }
+            workerCount++;
+            return true;
         }
 
         synchronized int waitingTasks() {

@@ -197,13 +197,31 @@ class ThreadSchedulerTest {
     }
 
     @Test
-    void periodicChecksMoveToTheNearestQuarterOfASecondUnlessTheyAreFrequent() {
+    void periodicChecksMoveToTheNearestSecondOrMultipleOfTheirShorterInterval() {
         Duration second = Duration.ofSeconds(1);
 
-        assertThat(ThreadScheduler.aligned(second, 10_000_000)).hasMillis(990);
-        assertThat(ThreadScheduler.aligned(second, 240_000_000)).hasMillis(1_010);
-        assertThat(ThreadScheduler.aligned(second, -260_000_000)).hasMillis(1_010);
-        assertThat(ThreadScheduler.aligned(Duration.ofMillis(50), 10_000_000)).hasMillis(50);
+        assertThat(PeriodicChecks.dueNanos(second, 490_000_000)).isEqualTo(1_000_000_000);
+        assertThat(PeriodicChecks.dueNanos(second, 510_000_000)).isEqualTo(2_000_000_000);
+        assertThat(PeriodicChecks.dueNanos(Duration.ofSeconds(5), -5_600_000_000L))
+                .isEqualTo(-1_000_000_000);
+        assertThat(PeriodicChecks.dueNanos(Duration.ofMillis(50), 10_000_000)).isEqualTo(50_000_000);
+    }
+
+    @Test
+    void aPeriodicCheckThatBlocksDoesNotStopThoseOfOtherSchedulers() throws InterruptedException {
+        SharedThreads threads = new SharedThreads("test-scheduler-groups");
+        CountDownLatch bothRun = new CountDownLatch(2);
+        Runnable check = () -> {
+            bothRun.countDown();
+            awaitQuietly(bothRun);
+        };
+        try (Scheduler first = threads.newScheduler("first", 1);
+                Scheduler second = threads.newScheduler("second", 1)) {
+            first.executeAgain(Duration.ofMillis(500), check);
+            second.executeAgain(Duration.ofMillis(500), check);
+
+            assertThat(bothRun.await(15, TimeUnit.SECONDS)).isTrue();
+        }
     }
 
     @Test
