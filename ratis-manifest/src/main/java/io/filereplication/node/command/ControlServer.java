@@ -6,11 +6,9 @@ import io.filereplication.node.control.ExitCode;
 import io.filereplication.node.control.MessageChannel;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.time.Scheduler;
-import io.filereplication.time.ThreadScheduler;
+import io.filereplication.time.SharedThreads;
 import java.io.IOException;
 import java.nio.channels.ClosedChannelException;
-import java.nio.channels.SelectionKey;
-import java.nio.channels.Selector;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
 import java.nio.file.Files;
@@ -41,6 +39,9 @@ public final class ControlServer implements AutoCloseable {
     private static final Duration AFTER_FAILURE = Duration.ofMillis(100);
     /** How often to check that the socket is still there. Programs that clean up temporary files delete sockets. */
     private static final Duration CHECK = Duration.ofSeconds(1);
+
+    private static final Acceptor ACCEPTOR = new Acceptor();
+    private static final SharedThreads THREADS = new SharedThreads("file-replication-control");
 
     private final Path path;
     private volatile ServerSocketChannel server;
@@ -88,7 +89,7 @@ public final class ControlServer implements AutoCloseable {
     /** Executes commands on {@code group}. The plugin's {@code ControlDirectory} calls this method by its name. */
     public static ControlServer listen(Path path, ReplicatedGroup group, String groupName, Path storageRoot)
             throws CommandFailure, IOException {
-        Scheduler scheduler = new ThreadScheduler(group + "-control", CONNECTIONS + 1);
+        Scheduler scheduler = THREADS.newScheduler(group + "-control", CONNECTIONS + 1);
         Conversation.Handler handler = (request, conversation) ->
                 new RequestDispatcher(group, groupName, storageRoot, conversation).execute(request);
         return listen(
@@ -108,7 +109,8 @@ public final class ControlServer implements AutoCloseable {
         try {
             ControlServer server =
                     new ControlServer(path, listening, ControlSocket.owner(path), name, scheduler, commands);
-            scheduler.execute(server::acceptAll);
+            ACCEPTOR.add(listening, server::acceptOne);
+            scheduler.executeAgain(CHECK, server::checkSocket);
             return server;
         } catch (Throwable e) {
             scheduler.close();
@@ -118,38 +120,22 @@ public final class ControlServer implements AutoCloseable {
         }
     }
 
-    private void acceptAll() {
-        try (Selector selector = Selector.open()) {
-            register(selector);
-            while (!closed) {
-                selector.select(CHECK.toMillis());
-                selector.selectedKeys().clear();
-                if (!closed && Files.notExists(path, LinkOption.NOFOLLOW_LINKS)) {
-                    listenAgain(selector);
-                }
-                acceptOne();
-            }
-        } catch (IOException e) {
-            if (!closed) {
-                LOG.error("{}: accepts no more commands until a restart", this, e);
-            }
+    private void checkSocket() {
+        if (!closed && Files.notExists(path, LinkOption.NOFOLLOW_LINKS)) {
+            listenAgain();
         }
+        scheduler.executeAgain(CHECK, this::checkSocket);
     }
 
-    private void register(Selector selector) throws IOException {
-        server.configureBlocking(false);
-        server.register(selector, SelectionKey.OP_ACCEPT);
-    }
-
-    private void listenAgain(Selector selector) throws IOException {
+    private void listenAgain() {
         try {
             ServerSocketChannel deleted = server;
             server = ControlSocket.listenAgain(path);
-            deleted.close();
+            ACCEPTOR.close(deleted);
             file = identity();
-            register(selector);
+            ACCEPTOR.add(server, this::acceptOne);
             LOG.warn("{}: somebody deleted the socket, so it was made again", this);
-        } catch (CommandFailure e) {
+        } catch (CommandFailure | IOException e) {
             // For example, the directory is gone too. The next check tries again.
             LOG.debug("{}: the deleted socket could not be made again", this, e);
         }
@@ -194,7 +180,7 @@ public final class ControlServer implements AutoCloseable {
             } else {
                 connections.add(connection);
                 scheduler.execute(() -> serve(connection));
-                served = true;
+                served = !closed;
             }
         } finally {
             if (!served) {
@@ -217,11 +203,12 @@ public final class ControlServer implements AutoCloseable {
     @Override
     public void close() throws IOException {
         closed = true;
-        server.close();
+        ACCEPTOR.close(server);
         for (SocketChannel connection : connections) {
             connection.close();
         }
         scheduler.close();
+        ACCEPTOR.close(server); // the last check may have made a new one
         Object found = identity();
         if (found != null && found.equals(file)) {
             Files.deleteIfExists(path);

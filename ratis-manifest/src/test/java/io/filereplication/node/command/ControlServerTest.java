@@ -30,7 +30,7 @@ class ControlServerTest {
         Path path = directory.resolve("s");
         ManualScheduler scheduler = new ManualScheduler();
         scheduler.executeWith(task -> new Thread(task).start());
-        scheduler.refuseAfter(1); // the second task is the first connection
+        scheduler.refuseAfter(0); // the first task is the first connection
         try (ControlServer server = ControlServer.listen(
                         path, "test", scheduler, connection -> connection.write(ByteBuffer.wrap(new byte[7])));
                 SocketChannel rejected = Sockets.connect(path)) {
