@@ -58,6 +58,8 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
     private static final Backoff RETRIES = new Backoff(Duration.ofMillis(10), Duration.ofMillis(100));
 
     private static final long LEADER_POLL_MILLIS = 10;
+    /** A longer election is often one of many after a restart, whose processor time quick polls would take. */
+    private static final Duration QUICK_POLLS = Duration.ofSeconds(2);
     /** Longer than most commits, which then cause no poll. */
     private static final long REPLY_POLL_MILLIS = 50;
 
@@ -68,6 +70,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
     private final Supplier<Collection<RaftPeer>> members;
     private final ClientId id = ClientId.randomId();
     private final BiFunction<RaftPeer, RaftClientRequest, CompletableFuture<RaftClientReply>> sender;
+    private final MemberPolls polls;
     /** Says how the TLS at an address differs from this node's. Blocks. */
     private final Function<String, Optional<String>> tlsDifference;
 
@@ -87,8 +90,9 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
             RaftGroupId group,
             Supplier<Collection<RaftPeer>> members,
             MemberConnections connections,
+            MemberPolls polls,
             Executor worker) {
-        this(self, group, members, connections::send, connections::tlsDifference, worker, System::nanoTime);
+        this(self, group, members, connections::send, polls, connections::tlsDifference, worker, System::nanoTime);
     }
 
     GroupClient(
@@ -96,6 +100,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
             RaftGroupId group,
             Supplier<Collection<RaftPeer>> members,
             BiFunction<RaftPeer, RaftClientRequest, CompletableFuture<RaftClientReply>> sender,
+            MemberPolls polls,
             Function<String, Optional<String>> tlsDifference,
             Executor worker,
             Ticker time) {
@@ -103,6 +108,7 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
         this.group = group;
         this.members = members;
         this.sender = sender;
+        this.polls = polls;
         this.tlsDifference = tlsDifference;
         this.worker = worker;
         this.time = time;
@@ -169,8 +175,9 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
                 throw failure;
             }
             pause = RETRIES.after(pause);
-            for (long left = pause.toMillis(); left > 0 && !isReplaced.getAsBoolean(); left -= LEADER_POLL_MILLIS) {
-                TimeUnit.MILLISECONDS.sleep(LEADER_POLL_MILLIS);
+            long step = time.nanoTime() - begun < QUICK_POLLS.toNanos() ? LEADER_POLL_MILLIS : pause.toMillis();
+            for (long left = pause.toMillis(); left > 0 && !isReplaced.getAsBoolean(); left -= step) {
+                TimeUnit.MILLISECONDS.sleep(step);
             }
             pause = isReplaced.getAsBoolean() ? Duration.ZERO : pause;
         }
@@ -221,6 +228,21 @@ public final class GroupClient implements MemberTransport, AutoCloseable {
                     }
                     return reply.getMessage().getContent();
                 });
+    }
+
+    @Override
+    public CompletableFuture<ByteString> poll(NodeId member, ByteString query) {
+        RaftPeer peer = isClosed ? null : find(members.get(), RaftIds.peerId(member));
+        if (peer == null) {
+            return send(member, query);
+        }
+        return polls.poll(group, peer, query)
+                // A server that is down or silent gets no second request.
+                .exceptionallyCompose(failure -> TlsProbe.mayExplain(failure)
+                        ? CompletableFuture.completedFuture(Optional.empty())
+                        : CompletableFuture.failedFuture(failure))
+                .thenCompose(
+                        reply -> reply.map(CompletableFuture::completedFuture).orElseGet(() -> send(member, query)));
     }
 
     /** Describes the failure for operators. */

@@ -129,6 +129,12 @@ public final class MemberConnections implements AutoCloseable {
         return sendTo(peer, Service.ADMIN, connection -> connection.send(call, limit));
     }
 
+    /** Calls a method of the plugin beside Ratis's client service. Does not wait for the peer. */
+    <Q, R> CompletableFuture<R> call(RaftPeer peer, MethodDescriptor<Q, R> method, Q message) {
+        return connect(services.preferred(peer), Service.CLIENT)
+                .thenCompose(connection -> connection.call(method, message, timeout));
+    }
+
     /** Identifies the connection that gets the administrative requests to {@code peer}. */
     String adminKey(RaftPeer peer) {
         return key(services.preferred(peer), Service.ADMIN);
@@ -264,12 +270,18 @@ public final class MemberConnections implements AutoCloseable {
         }
 
         <Q, R> CompletableFuture<R> send(AdminCall<Q, R> request, TimeDuration limit) {
+            return channel == null
+                    ? within(limit, sendOnWorker(request.request()).thenApply(request.toMessage()), () -> {})
+                    : call(request.method(), request.message(), limit);
+        }
+
+        <Q, R> CompletableFuture<R> call(MethodDescriptor<Q, R> method, Q request, TimeDuration limit) {
             if (channel == null) {
-                return within(limit, sendOnWorker(request.request()).thenApply(request.toMessage()), () -> {});
+                return CompletableFuture.failedFuture(new IOException("The connection has no access to gRPC"));
             }
-            ClientCall<Q, R> call = newCall(channel, request.method());
+            ClientCall<Q, R> call = newCall(channel, method);
             CompletableFuture<R> reply = new CompletableFuture<>();
-            ClientCalls.asyncUnaryCall(call, request.message(), new StreamObserver<R>() {
+            ClientCalls.asyncUnaryCall(call, request, new StreamObserver<R>() {
                 @Override
                 public void onNext(R message) {
                     heard();

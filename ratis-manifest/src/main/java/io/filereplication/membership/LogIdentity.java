@@ -131,8 +131,12 @@ public final class LogIdentity {
         this.isOfApplication = isOfApplication;
     }
 
-    /** Requests the description of every known peer's log. */
-    void pollAll() {
+    /**
+     * Requests the description of every known peer's log.
+     *
+     * @param mayShare true if the request may be one of {@link MemberTransport#poll}
+     */
+    void pollAll(boolean mayShare) {
         Set<NodeId> all = peers().keySet();
         respondedNanos.keySet().retainAll(all);
         mismatches.keySet().retainAll(all);
@@ -140,7 +144,7 @@ public final class LogIdentity {
         abstaining.retainAll(all);
         for (NodeId peer : all) {
             if (isPolling && pollsInFlight.add(peer)) {
-                var unused = request(peer).whenComplete((reply, failure) -> pollsInFlight.remove(peer));
+                var unused = request(peer, mayShare).whenComplete((reply, failure) -> pollsInFlight.remove(peer));
             }
         }
     }
@@ -164,7 +168,7 @@ public final class LogIdentity {
             response = sender.response;
             if (isPolling && (response == null || (response.isDone() && !isReusable(from, response)))) {
                 // A sender without an address is a candidate outside the configuration, which gets no vote anyway.
-                response = resolveAddress(from, address) ? request(from) : null;
+                response = resolveAddress(from, address) ? request(from, false) : null;
                 sender.response = response;
             }
         }
@@ -228,9 +232,12 @@ public final class LogIdentity {
         return peers;
     }
 
-    private CompletableFuture<MemberLog> request(NodeId member) {
-        CompletableFuture<MemberLog> decoded =
-                send(member, StatusMessages.requestLog(self)).thenApply(response -> decode(member, response));
+    private CompletableFuture<MemberLog> request(NodeId member, boolean mayShare) {
+        ByteString request = StatusMessages.requestLog(self);
+        CompletableFuture<MemberLog> decoded = (mayShare
+                        ? noted(member, client.poll(member, request))
+                        : send(member, request))
+                .thenApply(response -> decode(member, response));
         return Timeouts.failAfter(RESPONSE_TIMEOUT, decoded)
                 .exceptionally(failure -> {
                     if (isOfApplication || Reasons.unwrap(failure) instanceof StateMachineException) {
@@ -283,7 +290,11 @@ public final class LogIdentity {
     }
 
     private CompletableFuture<ByteString> send(NodeId member, ByteString request) {
-        return client.send(member, request).whenComplete((response, failure) -> {
+        return noted(member, client.send(member, request));
+    }
+
+    private CompletableFuture<ByteString> noted(NodeId member, CompletableFuture<ByteString> sent) {
+        return sent.whenComplete((response, failure) -> {
             if (failure == null) {
                 respondedNanos.put(member, time.nanoTime());
             }

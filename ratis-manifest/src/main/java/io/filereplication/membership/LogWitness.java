@@ -275,6 +275,10 @@ public final class LogWitness implements AutoCloseable {
         open.write(bytes);
     }
 
+    boolean needsSync() {
+        return needsSync.get();
+    }
+
     /**
      * Fsyncs the recorded position. Blocks without holding the lock, so that a slow fsync does not delay the next
      * write.

@@ -450,7 +450,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                     restoreConfigurationOnce(log);
                 }
                 logChanged();
-                if (mayWrite()) {
+                if (mayWrite() && witness.needsSync()) {
                     syncSoon.run();
                 }
             } finally {
@@ -474,8 +474,10 @@ public final class Participation implements ManifestListener, AutoCloseable {
             Duration interval = log.hasLeader() && !awaitsFirstEntry() ? IDLE_POLL : INTERVAL;
             boolean hasLostLeader = nextPollNanos - now > interval.toNanos();
             if (now - nextPollNanos >= 0 || hasLostLeader) {
-                nextPollNanos = now + (state.is(Kind.WAITING) && isStarting() ? BOOTSTRAP_POLL : interval).toNanos();
-                peers.pollAll();
+                long pause = (state.is(Kind.WAITING) && isStarting() ? BOOTSTRAP_POLL : interval).toNanos();
+                // All groups poll at the same moments, so that they share one request.
+                nextPollNanos = now + pause - Math.floorMod(now, pause);
+                peers.pollAll(state instanceof Open open && open.is(Kind.VOTING));
             }
         }
 

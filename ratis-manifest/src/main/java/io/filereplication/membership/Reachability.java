@@ -18,6 +18,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -122,12 +123,15 @@ public final class Reachability {
     /**
      * Starts the next round of probes. Call this once a second. While all links work, every other round is skipped,
      * because probes are half of the work of an idle node.
+     *
+     * @param isCommonRound true in every other round, at the same time for all groups, so that they share their probes
      */
-    public void probe() {
+    public void probe(boolean isCommonRound) {
         Set<NodeId> others = voters.others();
         Map<NodeId, Peer> all;
         synchronized (this) {
             hasSkippedRound = !hasSkippedRound
+                    && !isCommonRound
                     && peers.keySet().equals(others)
                     && peers.values().stream().allMatch(peer -> peer.isHealthy(others.size()));
             if (hasSkippedRound) {
@@ -146,7 +150,7 @@ public final class Reachability {
         }
         all.forEach((id, peer) -> {
             if (beginProbe(peer.raft)) {
-                var unused = request(id).whenComplete((report, failure) -> {
+                var unused = report(id, voters.poll(id, ReachReport.REQUEST)).whenComplete((report, failure) -> {
                     synchronized (this) {
                         endProbe(peer.raft, failure);
                         peer.report = failure == null ? report : peer.report;
@@ -164,7 +168,11 @@ public final class Reachability {
      * voter's address.
      */
     CompletableFuture<@Nullable ReachReport> request(NodeId voter) {
-        return voters.send(voter, ReachReport.REQUEST).<@Nullable ReachReport>thenApply(reply -> {
+        return report(voter, voters.send(voter, ReachReport.REQUEST));
+    }
+
+    private static CompletableFuture<@Nullable ReachReport> report(NodeId voter, CompletableFuture<ByteString> sent) {
+        return sent.<@Nullable ReachReport>thenApply(reply -> {
             ReachReport report = ReachReport.decode(reply);
             if (report != null && !report.id().equals(voter)) {
                 throw new IllegalStateException(report.id() + " has the address of " + voter);

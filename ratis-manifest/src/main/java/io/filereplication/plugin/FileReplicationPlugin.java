@@ -666,7 +666,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         installedIn,
                         serving,
                         new RaftInterceptors(
-                                GrpcConfigKeys.Server.servicesCustomizer(installedIn),
+                                shared.polls.servedAfter(GrpcConfigKeys.Server.servicesCustomizer(installedIn)),
                                 server::get,
                                 interceptors(
                                         shared.properties, server, opened, addresses, shipping, onDemand, mismatch)));

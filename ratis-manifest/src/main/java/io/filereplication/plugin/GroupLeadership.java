@@ -27,6 +27,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -40,6 +41,7 @@ import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.util.JavaUtils;
+import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -74,6 +76,8 @@ final class GroupLeadership implements Succession.Raft {
     private final Map<NodeId, Stall> connections = new ConcurrentHashMap<>();
 
     private volatile boolean isStopping;
+    /** From the last {@link #poll}, because looking it up blocks while the server adds the group. */
+    private volatile RaftServer.@Nullable Division polled;
     /** The leader at the last {@link #poll}, or null if there was none. */
     private @Nullable RaftPeerId lastLeader;
 
@@ -87,13 +91,16 @@ final class GroupLeadership implements Succession.Raft {
         this.isGuest = raft.isGuest();
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
+        if (context.server().started() == null) {
+            portProbes.onStarting(raft.writer.opened());
+        }
         this.staleConnections = node.staleConnections;
         transfers = node.applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
-                MemberTransport.of(context.self(), this::probedVoters, raft.client::send),
+                MemberTransport.of(context.self(), this::probedVoters, raft.client::send, raft.client::poll),
                 this::connect,
-                () -> !isStopping && health.isFit() && raft.termReport() != null);
+                () -> !isStopping && health.isFit() && raft.isVoting());
         succession = new Succession(reachability, this, context.newLog());
         if (!RaftServerConfigKeys.Log.logMetadataEnabled(node.properties)) {
             manifest.watchSessions(
@@ -187,6 +194,7 @@ final class GroupLeadership implements Succession.Raft {
     void poll() {
         participation.abstainFromVotes(isLogStuck());
         RaftServer.Division division = context.running();
+        polled = division;
         if (division != null) {
             logNewLeader(division);
             watchConnections(division);
@@ -199,10 +207,19 @@ final class GroupLeadership implements Succession.Raft {
         }
         if (!isStopping) {
             if (!isOfApplication()) {
-                reachability.probe();
+                reachability.probe(
+                        TimeUnit.NANOSECONDS.toSeconds(context.scheduler().nanoTime()) % 2 == 0);
             }
             succession.check();
         }
+    }
+
+    /** Returns true if the group runs here, and has this member. Never blocks. */
+    boolean isServing(NodeId member) {
+        RaftServer.Division division = polled;
+        return division != null
+                && division.getInfo().getLifeCycleState() == LifeCycle.State.RUNNING
+                && members.members().contains(member);
     }
 
     /** Hands over if this node leads. Completes within a few seconds, and never exceptionally. */

@@ -233,6 +233,11 @@ final class GroupParts implements AutoCloseable {
         manifest.addListener(raft.participation);
         if (stateMachine != null) {
             stateMachine.answerMembers(requests::handle);
+            context.own(context.node()
+                    .polls
+                    .add(
+                            settings().group(),
+                            (member, poll) -> leadership.isServing(member) ? requests.handle(poll) : Optional.empty()));
             stateMachine.shareWith(() -> Stream.iterate(
                             store.page(null, JOURNAL_PAGE_FILES),
                             page -> !page.isEmpty(),

@@ -96,8 +96,8 @@ final class GroupRaft {
         beside = ofApplication == null ? null : new GroupBeside(ofApplication, context, members::where, isInitialized);
         Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
-        Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(
-                new GroupClient(self, settings.group(), peers, node.memberConnections, connections::executeSoon));
+        Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
+                self, settings.group(), peers, node.memberConnections, node.polls, connections::executeSoon));
         LogWitness witness = context.own(openWitness(context, store));
         participation = context.own(new Participation(
                 self,
@@ -253,10 +253,14 @@ final class GroupRaft {
     TermReport termReport() {
         RaftServer.Division division = context.division();
         UUID history = manifest.history();
-        boolean counts = isCurrent()
+        return isVoting() && division != null && history != null ? TermReport.of(division, history) : null;
+    }
+
+    /** Returns true if this process is current and may vote. Takes no lock of Ratis. */
+    boolean isVoting() {
+        return isCurrent()
                 && !writer.replaced().isDone()
                 && participation.standing().is(Standing.Kind.VOTING);
-        return counts && division != null && history != null ? TermReport.of(division, history) : null;
     }
 
     /**

@@ -124,7 +124,12 @@ abstract class GroupTransfer {
                             self,
                             replicated.manifest,
                             closer.add(new GroupClient(
-                                    self, group, members::otherPeers, node.memberConnections, scheduler::executeSoon)),
+                                    self,
+                                    group,
+                                    members::otherPeers,
+                                    node.memberConnections,
+                                    node.polls,
+                                    scheduler::executeSoon)),
                             isManifestEmbedded(replicated));
             LeaderCheck leader = new LeaderCheck(histories, scheduler);
             SecureRandom random = new SecureRandom();

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.client.AdminClient;
 import io.filereplication.client.MemberConnections;
+import io.filereplication.client.MemberPolls;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.serve.ServeCapacity;
 import io.filereplication.setup.PeerDiscovery;
@@ -67,6 +68,7 @@ final class SharedParts implements AutoCloseable {
     final PortProbes portProbes;
     final StaleConnectionFix staleConnections;
     final MemberConnections memberConnections;
+    final MemberPolls polls;
     final DataConnections dataConnections;
     final AdminClient admin;
 
@@ -109,6 +111,7 @@ final class SharedParts implements AutoCloseable {
             staleConnections = new StaleConnectionFix(probeThreads);
             memberConnections =
                     new MemberConnections(properties, this.parameters, probeThreads::executeSoon, probeThreads);
+            polls = new MemberPolls(self, memberConnections, probeThreads);
             admin = new AdminClient(properties, this.parameters, memberConnections);
             dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());
             secretsThread.execute(() -> {

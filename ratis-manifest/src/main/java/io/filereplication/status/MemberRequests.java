@@ -45,6 +45,12 @@ public record MemberRequests(
         this(status, log, joins, term, emptyTrash, reach, () -> StatusMessages.UNKNOWN_REQUEST);
     }
 
+    /** Returns true for the requests that the groups of a server share. They change nothing. */
+    public static boolean isPoll(ByteString request) {
+        StatusRequestProto parsed = StatusMessages.parseRequest(request);
+        return parsed != null && (parsed.hasReach() || parsed.hasLogFor());
+    }
+
     /**
      * Returns nothing if the bytes are no member's request, and an empty reply to a request that only a newer build
      * knows.

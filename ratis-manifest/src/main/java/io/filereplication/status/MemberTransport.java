@@ -20,11 +20,28 @@ public interface MemberTransport {
     /** Sends the request once, without retries. Does not block. The future may never complete. */
     CompletableFuture<ByteString> send(NodeId member, ByteString request);
 
+    /**
+     * Like {@link #send}, for a periodic request that the groups of a server may share. The member may have got it
+     * shortly before this call.
+     */
+    default CompletableFuture<ByteString> poll(NodeId member, ByteString request) {
+        return send(member, request);
+    }
+
     /** Returns a transport of {@code self} to the others of {@code group}. */
     static MemberTransport of(
             NodeId self,
             Supplier<Collection<RaftPeer>> group,
             BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> sender) {
+        return of(self, group, sender, sender);
+    }
+
+    /** Like the method above, with another function for {@link #poll}. */
+    static MemberTransport of(
+            NodeId self,
+            Supplier<Collection<RaftPeer>> group,
+            BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> sender,
+            BiFunction<NodeId, ByteString, CompletableFuture<ByteString>> poller) {
         return new MemberTransport() {
             @Override
             public Set<NodeId> others() {
@@ -37,6 +54,11 @@ public interface MemberTransport {
             @Override
             public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
                 return sender.apply(member, request);
+            }
+
+            @Override
+            public CompletableFuture<ByteString> poll(NodeId member, ByteString request) {
+                return poller.apply(member, request);
             }
         };
     }

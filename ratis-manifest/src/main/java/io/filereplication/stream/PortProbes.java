@@ -1,5 +1,6 @@
 package io.filereplication.stream;
 
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
 import java.io.IOException;
 import java.nio.channels.SocketChannel;
@@ -7,11 +8,15 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.util.NetUtils;
 
 /**
  * Tests if data ports accept TCP connections. The peer's kernel accepts them, so a busy peer passes, and so does every
  * build. The groups of a server share the probes of an address.
+ *
+ * <p>While the groups start after a restart, a port that has accepted a connection is not probed again. Otherwise the
+ * connections of a restart would grow with its duration. The Raft port still shows if that server stops.
  *
  * <p>Older builds would count and log a probe of the file protocol as a rejected request.
  *
@@ -22,13 +27,25 @@ public final class PortProbes {
     /** Less than the interval of a group's probes. */
     private static final Duration SHARED_FOR = Duration.ofMillis(700);
 
+    /** A group without a quorum stops the probes of the others for at most this long after the server's start. */
+    static final Duration MAX_START = Duration.ofMinutes(1);
+
     private final Scheduler scheduler;
+    private final Deadline start;
+    private final AtomicInteger startingGroups = new AtomicInteger();
     /** Guarded by this object. */
     private final Map<String, CompletableFuture<Void>> recent = new HashMap<>();
 
     /** The workers of {@code scheduler} resolve names and connect. */
     public PortProbes(Scheduler scheduler) {
         this.scheduler = scheduler;
+        this.start = new Deadline(scheduler, MAX_START);
+    }
+
+    /** Notes a group that starts until {@code started} completes in any way. */
+    public void onStarting(CompletableFuture<?> started) {
+        startingGroups.incrementAndGet();
+        var unused = started.whenComplete((done, failure) -> startingGroups.decrementAndGet());
     }
 
     /** Completes when {@code address} has accepted a connection. */
@@ -39,9 +56,7 @@ public final class PortProbes {
         }
         CompletableFuture<Void> begun = new CompletableFuture<>();
         recent.put(address, begun);
-        scheduler.schedule(SHARED_FOR, () -> {
-            var unused = begun.whenComplete((connected, failure) -> forget(address));
-        });
+        forgetLater(address, begun);
         scheduler.executeSoon(() -> {
             // An interrupt ends the connect of a channel, so a closing server does not wait for the timeout.
             try (SocketChannel channel = SocketChannel.open()) {
@@ -52,6 +67,18 @@ public final class PortProbes {
             }
         });
         return begun;
+    }
+
+    private void forgetLater(String address, CompletableFuture<Void> probe) {
+        scheduler.schedule(SHARED_FOR, () -> {
+            var unused = probe.whenComplete((connected, failure) -> {
+                if (failure == null && startingGroups.get() > 0 && !start.isOver()) {
+                    forgetLater(address, probe);
+                } else {
+                    forget(address);
+                }
+            });
+        });
     }
 
     private synchronized void forget(String address) {

@@ -17,6 +17,7 @@ import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeoutException;
 import java.util.function.LongSupplier;
@@ -50,7 +51,7 @@ public final class TlsProbe {
     private final Kind own;
     private final LongSupplier nanoTime;
     private final Duration timeout;
-    private final Map<String, Result> recent = new ConcurrentHashMap<>();
+    private final Map<String, CompletableFuture<Result>> recent = new ConcurrentHashMap<>();
 
     private enum Kind {
         NONE("no TLS"),
@@ -98,14 +99,21 @@ public final class TlsProbe {
      */
     public Optional<String> difference(String address) {
         long now = nanoTime.getAsLong();
-        recent.values().removeIf(result -> now - result.nanos() > REUSE.toNanos());
-        Result result = recent.get(address);
-        if (result == null) {
-            Optional<String> difference = probe(address);
-            result = new Result(nanoTime.getAsLong(), difference);
-            recent.put(address, result);
+        recent.values()
+                .removeIf(result -> result.isDone() && now - result.join().nanos() > REUSE.toNanos());
+        // The requests of all groups fail together, and share one probe.
+        CompletableFuture<Result> own = new CompletableFuture<>();
+        CompletableFuture<Result> begun = recent.putIfAbsent(address, own);
+        if (begun != null) {
+            return begun.join().difference();
         }
-        return result.difference();
+        Optional<String> difference = Optional.empty();
+        try {
+            difference = probe(address);
+            return difference;
+        } finally {
+            own.complete(new Result(nanoTime.getAsLong(), difference));
+        }
     }
 
     private Optional<String> probe(String address) {

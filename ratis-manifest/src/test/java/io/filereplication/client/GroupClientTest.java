@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.NodeId;
+import io.filereplication.status.proto.StatusProtocol.PollReplyProto;
 import io.filereplication.write.Writer;
 import java.io.IOException;
 import java.net.UnknownHostException;
@@ -27,6 +28,7 @@ import org.apache.ratis.protocol.exceptions.ServerNotReadyException;
 import org.apache.ratis.protocol.exceptions.StateMachineException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -48,8 +50,10 @@ final class GroupClientTest {
     private @Nullable RaftClientAsynchronousProtocol ownServer;
     private long nanos;
     private final List<String> addresses = new ArrayList<>();
+    private final CompletableFuture<PollReplyProto> pollReply = new CompletableFuture<>();
+    private final MemberPolls polls = new MemberPolls(SELF, (peer, poll) -> pollReply, () -> nanos);
     private final GroupClient group = new GroupClient(
-            SELF, GROUP, () -> members, this::send, address -> Optional.empty(), Runnable::run, () -> nanos);
+            SELF, GROUP, () -> members, this::send, polls, address -> Optional.empty(), Runnable::run, () -> nanos);
 
     private static RaftPeer peer(String id, String address) {
         return RaftPeer.newBuilder().setId(id).setAddress(address).build();
@@ -75,6 +79,26 @@ final class GroupClientTest {
         } catch (IOException e) {
             throw new AssertionError(e);
         }
+    }
+
+    @Test
+    void aMemberThatDoesNotKnowSharedPollsGetsTheRequestOfTheGroup() {
+        members = List.of(FIRST, SECOND);
+        polls.add(GROUP, (requester, request) -> Optional.empty());
+        pollReply.completeExceptionally(new IOException(Status.UNIMPLEMENTED.asRuntimeException()));
+
+        assertThat(group.poll(OTHER, ByteString.copyFromUtf8("poll")).join().toStringUtf8())
+                .isEqualTo("reply to poll");
+    }
+
+    @Test
+    void aSilentMemberGetsOnlyTheSharedPoll() {
+        members = List.of(FIRST, SECOND);
+        polls.add(GROUP, (requester, request) -> Optional.empty());
+        pollReply.completeExceptionally(new TimeoutIOException("no reply"));
+
+        assertThat(group.poll(OTHER, ByteString.copyFromUtf8("poll"))).isCompletedExceptionally();
+        assertThat(remote.asked).isEmpty();
     }
 
     @Test

@@ -148,7 +148,7 @@ final class LogIdentityTest {
         var unused = receiveRpc();
         respond(history(OURS));
 
-        logIdentity.pollAll();
+        logIdentity.pollAll(false);
         respond(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));
         CompletableFuture<Optional<String>> later = receiveRpc();
         respond(history(OURS).addCommits(CommitProto.newBuilder().setTerm(3).setIndex(11)));

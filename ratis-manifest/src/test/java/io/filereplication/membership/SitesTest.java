@@ -85,7 +85,7 @@ final class SitesTest {
         }
 
         void poll() {
-            reachability.probe();
+            reachability.probe(false);
             reachability.arrange(chain, site);
         }
 

@@ -140,7 +140,7 @@ final class SuccessionTest {
             Collections.shuffle(order, random);
             for (Node node : order) {
                 if (!withOlderBuild.contains(node.self)) {
-                    node.reachability.probe();
+                    node.reachability.probe(false);
                     node.succession.check();
                 }
             }

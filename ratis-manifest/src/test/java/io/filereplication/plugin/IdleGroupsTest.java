@@ -7,6 +7,7 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
 import io.filereplication.ids.RaftIds;
+import io.filereplication.status.proto.StatusProtocol.PollProto;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -15,6 +16,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -22,6 +24,7 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.proto.RaftProtos.RaftClientRequestProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
@@ -30,6 +33,12 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.ServerTransportFilter;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.SizeInBytes;
 import org.junit.jupiter.api.Tag;
@@ -145,6 +154,87 @@ class IdleGroupsTest {
             await().atMost(TIMEOUT)
                     .untilAsserted(() ->
                             assertThat(connectionsTo(far.peer().getAddress())).isBetween(1L, 3L));
+        }
+    }
+
+    @Test
+    void aRestartOpensFewerConnectionsThanItHasGroupsAndTheGroupsShareTheirProbes() throws Exception {
+        List<EmbeddedMember> members = List.of(EmbeddedMember.of("n1", directory), EmbeddedMember.of("n2", directory));
+        RaftPeer[] peers = members.stream().map(EmbeddedMember::peer).toArray(RaftPeer[]::new);
+        try (FileReplicationServer first = members.get(0).builder().build();
+                FileReplicationServer second = members.get(1).builder().build()) {
+            first.start();
+            second.start();
+            for (RaftGroupId id : groups) {
+                for (RaftServer server : List.of(first.server(), second.server())) {
+                    server.groupManagement(GroupManagementRequest.newAdd(
+                            ClientId.randomId(), server.getId(), 0, RaftGroup.valueOf(id, peers), false));
+                }
+            }
+            awaitCaughtUp(first, second);
+        }
+
+        Arrivals arrivals = new Arrivals();
+        try (FileReplicationServer first = members.get(0).builder().build();
+                FileReplicationServer second = members.get(1)
+                        .builder()
+                        .setParameters(arrivals.parameters())
+                        .build()) {
+            second.start();
+            first.start();
+            awaitCaughtUp(first, second);
+
+            // Ratis needs two and the plugin one. A busy machine replaces some after timeouts.
+            assertThat(arrivals.connections).hasValueLessThan(GROUPS);
+            await().atMost(TIMEOUT).until(arrivals::hadOnlyPollsForSomeRounds);
+        }
+    }
+
+    private void awaitCaughtUp(FileReplicationServer first, FileReplicationServer second) {
+        await().atMost(TIMEOUT)
+                .until(() -> groups.stream()
+                        .allMatch(id -> first.group(id).fullyCaughtUp()
+                                && second.group(id).fullyCaughtUp()));
+    }
+
+    /** Counts the connections and requests that arrive at a Raft port. */
+    private static final class Arrivals extends ServerTransportFilter implements ServerInterceptor {
+        final AtomicInteger connections = new AtomicInteger();
+        private final AtomicInteger pollsSinceRequestOfGroup = new AtomicInteger();
+
+        Parameters parameters() {
+            Parameters parameters = new Parameters();
+            GrpcConfigKeys.Server.setServicesCustomizer(
+                    parameters,
+                    (builder, types) -> builder.addTransportFilter(this).intercept(this));
+            return parameters;
+        }
+
+        boolean hadOnlyPollsForSomeRounds() {
+            return pollsSinceRequestOfGroup.get() >= 3;
+        }
+
+        @Override
+        public org.apache.ratis.thirdparty.io.grpc.Attributes transportReady(
+                org.apache.ratis.thirdparty.io.grpc.Attributes connection) {
+            connections.incrementAndGet();
+            return connection;
+        }
+
+        @Override
+        public <Q, R> ServerCall.Listener<Q> interceptCall(
+                ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+            return new SimpleForwardingServerCallListener<>(next.startCall(call, headers)) {
+                @Override
+                public void onMessage(Q request) {
+                    if (request instanceof PollProto) {
+                        pollsSinceRequestOfGroup.incrementAndGet();
+                    } else if (request instanceof RaftClientRequestProto) {
+                        pollsSinceRequestOfGroup.set(0);
+                    }
+                    super.onMessage(request);
+                }
+            };
         }
     }
 

@@ -1,0 +1,204 @@
+package io.filereplication.client;
+
+import io.filereplication.NodeId;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.status.MemberRequests;
+import io.filereplication.status.proto.StatusProtocol.GroupReplyProto;
+import io.filereplication.status.proto.StatusProtocol.PollProto;
+import io.filereplication.status.proto.StatusProtocol.PollReplyProto;
+import io.filereplication.time.Ticker;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Queue;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.function.BiFunction;
+import org.apache.ratis.grpc.server.GrpcServices;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
+import org.apache.ratis.thirdparty.io.grpc.ServerServiceDefinition;
+import org.apache.ratis.thirdparty.io.grpc.protobuf.ProtoUtils;
+import org.apache.ratis.thirdparty.io.grpc.stub.ServerCalls;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Both ends of the periodic requests between two servers. All groups would send the same request to a member, so the
+ * server sends it once, and gets the replies of all groups. While those stay the same, it gets only their digest, so
+ * the traffic does not depend on the number of groups.
+ *
+ * <p>A group that gets no reply in this way sends a request of its own. Releases up to 0.7.0 know only those.
+ *
+ * <p>Thread-safe. Never blocks.
+ */
+public final class MemberPolls {
+    /** Less than the interval of a group's polls. */
+    static final Duration SHARED_FOR = Duration.ofMillis(700);
+
+    private static final String SERVICE = "filereplication.status.Polls";
+    private static final MethodDescriptor<PollProto, PollReplyProto> POLL = MethodDescriptor.newBuilder(
+                    ProtoUtils.marshaller(PollProto.getDefaultInstance()),
+                    ProtoUtils.marshaller(PollReplyProto.getDefaultInstance()))
+            .setType(MethodDescriptor.MethodType.UNARY)
+            .setFullMethodName(SERVICE + "/poll")
+            .build();
+
+    private final NodeId self;
+    private final BiFunction<RaftPeer, PollProto, CompletableFuture<PollReplyProto>> sender;
+    private final Ticker time;
+    private final Map<RaftGroupId, Served> served = new ConcurrentHashMap<>();
+    /** The last poll of each kind. Guarded by this object. */
+    private final Map<Kind, Poll> polls = new HashMap<>();
+
+    /** One group's part of a reply. */
+    @FunctionalInterface
+    public interface Handler {
+        /** Returns nothing if the requester should send a request of its own. Must not block. */
+        Optional<ByteString> reply(NodeId requester, ByteString request);
+    }
+
+    private final class Served {
+        final long sinceNanos = time.nanoTime();
+        private final Handler handler;
+        /** The start of each running call of the handler. */
+        private final Queue<Long> calls = new ConcurrentLinkedQueue<>();
+
+        Served(Handler handler) {
+            this.handler = handler;
+        }
+
+        /** A disk that hangs can hold the lock of a log. That group must not stop the later polls of the others. */
+        Optional<ByteString> reply(String requester, ByteString request) {
+            Long now = time.nanoTime();
+            Long oldest = calls.peek();
+            if (oldest != null && now - oldest >= SHARED_FOR.toNanos()) {
+                return Optional.empty();
+            }
+            calls.add(now);
+            try {
+                return handler.reply(NodeId.of(requester), request);
+            } catch (RuntimeException e) {
+                return Optional.empty(); // The group's own request gets the reason.
+            } finally {
+                calls.remove(now);
+            }
+        }
+    }
+
+    private record Kind(NodeId member, String address, ByteString request) {}
+
+    private record Poll(long sentNanos, CompletableFuture<Replies> replies) {}
+
+    private record Replies(long digest, Map<ByteString, ByteString> byGroup) {
+        static final Replies NONE = new Replies(0, Map.of());
+
+        Replies after(PollReplyProto reply) {
+            if (reply.getDigest() == digest) {
+                return this;
+            }
+            Map<ByteString, ByteString> changed = new HashMap<>();
+            reply.getGroupsList().forEach(each -> changed.put(each.getGroup(), each.getReply()));
+            return new Replies(reply.getDigest(), changed);
+        }
+    }
+
+    public MemberPolls(NodeId self, MemberConnections connections, Ticker time) {
+        this(self, (peer, poll) -> connections.call(peer, POLL, poll), time);
+    }
+
+    MemberPolls(NodeId self, BiFunction<RaftPeer, PollProto, CompletableFuture<PollReplyProto>> sender, Ticker time) {
+        this.self = self;
+        this.sender = sender;
+        this.time = time;
+    }
+
+    /** Lets {@code group} take part in the polls, until the result is closed. */
+    public AutoCloseable add(RaftGroupId group, Handler handler) {
+        Served added = new Served(handler);
+        served.put(group, added);
+        return () -> served.remove(group, added);
+    }
+
+    /**
+     * Completes with the reply of {@code member} in {@code group}, or with nothing if the group must send a request of
+     * its own. The poll may have been sent shortly before this call.
+     */
+    CompletableFuture<Optional<ByteString>> poll(RaftGroupId group, RaftPeer member, ByteString request) {
+        Served own = served.get(group);
+        Poll poll = own == null ? null : recentPoll(member, request);
+        // An earlier group may have had the same id.
+        if (own == null || poll == null || poll.sentNanos() - own.sinceNanos < 0) {
+            return CompletableFuture.completedFuture(Optional.empty());
+        }
+        return poll.replies().thenApply(all -> Optional.ofNullable(all.byGroup().get(group.toByteString())));
+    }
+
+    private Poll recentPoll(RaftPeer member, ByteString request) {
+        Kind kind = new Kind(RaftIds.nodeId(member), member.getAddress(), request);
+        Poll next;
+        Replies known;
+        synchronized (this) {
+            long now = time.nanoTime();
+            Poll last = polls.get(kind);
+            if (last != null && (!last.replies().isDone() || now - last.sentNanos() < SHARED_FOR.toNanos())) {
+                return last;
+            }
+            known = last == null || last.replies().isCompletedExceptionally()
+                    ? Replies.NONE
+                    : last.replies().join();
+            polls.values().removeIf(each -> now - each.sentNanos() > MemberConnections.MAX_UNUSED.toNanos());
+            next = new Poll(now, new CompletableFuture<>());
+            polls.put(kind, next);
+        }
+        PollProto message = PollProto.newBuilder()
+                .setFrom(self.value())
+                .setTo(kind.member().value())
+                .setRequest(request)
+                .setKnownDigest(known.digest())
+                .build();
+        var unused = CompletableFuture.completedFuture(message)
+                .thenCompose(same -> sender.apply(member, same))
+                .whenComplete((reply, failure) -> {
+                    if (failure == null) {
+                        next.replies().complete(known.after(reply));
+                    } else {
+                        next.replies().completeExceptionally(failure);
+                    }
+                });
+        return next;
+    }
+
+    /** Has no groups if the poll is meant for another server, whose address this one has now. */
+    PollReplyProto reply(PollProto poll) {
+        PollReplyProto.Builder reply = PollReplyProto.newBuilder();
+        if (poll.getTo().equals(self.value()) && MemberRequests.isPoll(poll.getRequest())) {
+            served.forEach((id, group) -> group.reply(poll.getFrom(), poll.getRequest())
+                    .ifPresent(bytes -> reply.addGroups(GroupReplyProto.newBuilder()
+                            .setGroup(id.toByteString())
+                            .setReply(bytes))));
+        }
+        long digest = UUID.nameUUIDFromBytes(reply.build().toByteArray()).getMostSignificantBits();
+        return (digest == poll.getKnownDigest() ? reply.clearGroups() : reply)
+                .setDigest(digest)
+                .build();
+    }
+
+    /** Returns a customizer that calls the application's, and adds the polls to the port of Ratis's client service. */
+    public GrpcServices.Customizer servedAfter(GrpcServices.@Nullable Customizer ofApplication) {
+        ServerServiceDefinition service = ServerServiceDefinition.builder(SERVICE)
+                .addMethod(POLL, ServerCalls.asyncUnaryCall((poll, response) -> {
+                    response.onNext(reply(poll));
+                    response.onCompleted();
+                }))
+                .build();
+        return (builder, types) -> {
+            var customized = ofApplication == null ? builder : ofApplication.customize(builder, types);
+            return types.contains(GrpcServices.Type.CLIENT) ? customized.addService(service) : customized;
+        };
+    }
+}

@@ -1,0 +1,66 @@
+package io.filereplication.stream;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.time.ManualScheduler;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+class PortProbesTest {
+    private final ManualScheduler time = new ManualScheduler();
+    private final PortProbes probes = new PortProbes(time);
+    private final CompletableFuture<Void> started = new CompletableFuture<>();
+    private final ServerSocket port = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
+
+    PortProbesTest() throws IOException {}
+
+    @BeforeEach
+    void startGroup() {
+        time.executeWith(Runnable::run);
+        probes.onStarting(started);
+    }
+
+    @AfterEach
+    void close() throws IOException {
+        port.close();
+    }
+
+    @Test
+    void anOpenPortIsProbedAgainWhenTheGroupsHaveStarted() throws IOException {
+        assertThat(probeAfter(Duration.ZERO)).isCompleted();
+        port.close();
+        assertThat(probeAfter(Duration.ofSeconds(30))).isCompleted();
+
+        started.complete(null);
+
+        assertThat(probeAfter(Duration.ofSeconds(1))).isCompletedExceptionally();
+    }
+
+    @Test
+    void aGroupThatNeverStartsStopsTheProbesOnlyForALimitedTime() throws IOException {
+        assertThat(probeAfter(Duration.ZERO)).isCompleted();
+        port.close();
+
+        assertThat(probeAfter(PortProbes.MAX_START.plusSeconds(1))).isCompletedExceptionally();
+    }
+
+    @Test
+    void aClosedPortIsProbedAgainDuringTheStart() throws IOException {
+        port.close();
+        CompletableFuture<Void> first = probeAfter(Duration.ZERO);
+
+        assertThat(first).isCompletedExceptionally();
+        assertThat(probeAfter(Duration.ofSeconds(1))).isNotSameAs(first);
+    }
+
+    private CompletableFuture<Void> probeAfter(Duration pause) {
+        time.advance(pause);
+        return probes.connect(port.getInetAddress().getHostAddress() + ":" + port.getLocalPort());
+    }
+}
