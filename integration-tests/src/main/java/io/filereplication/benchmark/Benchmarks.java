@@ -39,9 +39,11 @@ public final class Benchmarks {
         Path target = Path.of("target").toAbsolutePath();
         for (String name : names) {
             try (Workspace workspace = Workspace.create(target)) {
-                if (name.equals("s3") && !OwnNetwork.isInside() && ShapedNetwork.isAvailable(workspace)) {
+                if (List.of("s3", "groups").contains(name)
+                        && !OwnNetwork.isInside()
+                        && ShapedNetwork.isAvailable(workspace)) {
                     if (OwnNetwork.run(name, workspace) != 0) {
-                        throw new IOException("The benchmark s3 has failed");
+                        throw new IOException("The benchmark " + name + " has failed");
                     }
                     continue;
                 }

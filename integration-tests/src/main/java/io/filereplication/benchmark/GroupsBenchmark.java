@@ -8,8 +8,9 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
- * The benchmark {@code groups}: the sockets and processor time of idle groups. If {@code -Dbenchmark.released.jar}
- * names the command-line jar of a release, each row is measured for that build too.
+ * The benchmark {@code groups}: the sockets and processor time of idle groups, and the rows of
+ * {@link BuilderBenchmark}. If {@code -Dbenchmark.released.jar} names the command-line jar of a release, each row is
+ * measured for that build too.
  */
 record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final int MEMBERS = 3;
@@ -18,7 +19,24 @@ record GroupsBenchmark(Workspace workspace, Report report, boolean quick) {
         return suffix.isEmpty() ? ofThisBuild : "";
     }
 
+    /** The parts that {@code -Dgroups.rows} selects. */
+    private enum Part {
+        PLUGIN,
+        BUILDER,
+        STARVED
+    }
+
     void run() throws Exception {
+        for (Part part : BenchmarkProperties.selected("groups.rows", Part.class)) {
+            switch (part) {
+                case PLUGIN -> plugin();
+                case BUILDER -> new BuilderBenchmark(workspace, report, quick).idleAndRestart();
+                case STARVED -> new BuilderBenchmark(workspace, report, quick).starvedRestart();
+            }
+        }
+    }
+
+    private void plugin() throws Exception {
         int groups = quick ? 10 : 50;
         report.describe(groups + " idle groups on " + MEMBERS
                 + " servers, after a small and a large put on each server; figures for one server");

@@ -8,7 +8,7 @@ import java.util.List;
 /**
  * Runs a benchmark in a network namespace whose loopback interface has a second address. Inside a container, MinIO
  * forms no cluster on 127.0.0.1. With this address its traffic still takes the same way as that of the other stores,
- * and no store can reach another host.
+ * and no store can reach another host. The counters of the namespace show only the benchmark's processes.
  */
 final class OwnNetwork {
     private static final String KEY = "benchmark.address";
