@@ -28,8 +28,8 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
 
     private record Idle(double cpuMillisPerMinute, double kibPerMinute) {}
 
-    /** {@code few} and {@code many} are the restarts with half and with twice the groups. */
-    private record Side(Restart few, Restart usual, Restart many, Idle idle, double threadsPerGroup) {}
+    /** {@code few} is the restart with half of the groups. */
+    private record Side(Restart few, Restart usual, Idle idle, double threadsPerGroup) {}
 
     private int groups() {
         return quick ? 4 : 20;
@@ -38,10 +38,13 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
     void idleAndRestart() throws Exception {
         report.describe(groups() + " groups with files on " + MEMBERS + " servers, over bare Ratis with twice as many"
                 + (OwnNetwork.isInside() ? "" : "; traffic and connections include those of other programs"));
-        Side bare = measure(new Cluster("bare", 2));
+        Cluster ofRatis = new Cluster("bare", 2);
+        Side bare = measure(ofRatis);
+        ofRatis.kill();
         add("_bare", bare);
         Workspace.forEachBuild(suffix -> {
-            Side files = measure(new Cluster("files", 1));
+            Cluster cluster = new Cluster("files", 1);
+            Side files = measure(cluster);
             add(suffix, files);
             compare(
                     "idle_cpu_over_twice",
@@ -55,15 +58,20 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
                     files.idle().kibPerMinute() / bare.idle().kibPerMinute());
             compare("threads_beyond_twice", suffix, "<= 1", files.threadsPerGroup() - bare.threadsPerGroup());
             compare(
-                    "restart_connections_growth",
-                    suffix,
-                    "<= 0",
-                    files.many().connections() - files.few().connections());
-            compare(
                     "restart_over_twice",
                     suffix,
                     "<= 1.2",
                     files.usual().leaderSeconds() / bare.usual().leaderSeconds());
+
+            cluster.growTo(2 * groups());
+            double many = cluster.restart(List.of()).connections();
+            cluster.kill();
+            report.add(Result.once("restart_connections_many" + suffix, "", "", many));
+            compare(
+                    "restart_connections_growth",
+                    suffix,
+                    "<= 0",
+                    many - files.few().connections());
         });
     }
 
@@ -93,12 +101,8 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         Restart usual = cluster.restart(List.of());
         double threadsPerGroup = (cluster.settledThreads() - fewThreads) / (groups() / 2.0);
         Runs<Idle> idle = Runs.of(1, 1, () -> cluster.idle(Duration.ofSeconds(quick ? 10 : 30)));
-
-        cluster.growTo(2 * groups());
-        Restart many = cluster.restart(List.of());
-        cluster.kill();
         report.note(idle);
-        return new Side(few, usual, many, idle.values().get(0), threadsPerGroup);
+        return new Side(few, usual, idle.values().get(0), threadsPerGroup);
     }
 
     private void add(String suffix, Side side) {
@@ -110,8 +114,8 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         report.add(Result.once("restart_cpu" + suffix, "s", "", side.usual().cpuSeconds()));
         report.add(Result.once(
                 "restart_connections_few" + suffix, "", "", side.few().connections()));
-        report.add(Result.once(
-                "restart_connections_many" + suffix, "", "", side.many().connections()));
+        report.add(
+                Result.once("restart_connections" + suffix, "", "", side.usual().connections()));
     }
 
     private void compare(String name, String suffix, String goal, double value) {

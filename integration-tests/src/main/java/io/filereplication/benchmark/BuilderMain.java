@@ -131,11 +131,11 @@ final class BuilderMain {
                         .count();
     }
 
-    /** Omits the threads that have served requests and end after an idle minute. */
+    /** Omits Ratis's and gRPC's pools for requests, which need a minute to shrink after a restart. */
     private static long threads() {
         return Thread.getAllStackTraces().keySet().stream()
                 .map(Thread::getName)
-                .filter(name -> !name.contains("-client-thread") && !name.startsWith("grpc-default-executor"))
+                .filter(name -> !name.matches(".*-(client|server)-thread.*|grpc-default-executor.*"))
                 .count();
     }
 }
