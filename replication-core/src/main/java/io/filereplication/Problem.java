@@ -68,6 +68,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         VIEWS_STALLED("followed-views-do-not-advance"),
         CALLBACKS_STALLED("callbacks-get-no-thread"),
         APPLICATION_GROUP_CLOSED("ratis-has-closed-the-group-of-the-application"),
+        EARLIER_FILES("a-server-has-files-of-an-earlier-group"),
         /**
          * The problem is the application's own, or its member has release 0.3.0 or older, or a code that this build
          * does not know.

@@ -7,9 +7,11 @@ import java.io.IOException;
 import java.net.Socket;
 import java.util.Collection;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.client.impl.ClientProtoUtils;
@@ -23,7 +25,9 @@ import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.GroupInfoRequest;
 import org.apache.ratis.protocol.GroupListReply;
 import org.apache.ratis.protocol.GroupListRequest;
+import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -32,6 +36,8 @@ import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.protocol.exceptions.GroupMismatchException;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.rpc.CallId;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.IOUtils;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.ProtoUtils;
@@ -45,8 +51,11 @@ import org.jspecify.annotations.Nullable;
 public final class AdminClient {
     /** If a request to change the members times out, the leader continues, and the next request finds it done. */
     private static final TimeDuration REQUEST_TIMEOUT = TimeDuration.valueOf(3, TimeUnit.SECONDS);
-    /** Ratis uses the call id only for writes. Without one, equal requests have equal messages. */
-    private static final long NO_CALL_ID = 0;
+    /**
+     * Ratis uses the call id only for writes. Without one, equal requests have equal messages, and the receiver can
+     * tell them from those of Ratis's own clients.
+     */
+    public static final long NO_CALL_ID = 0;
 
     private final RaftProperties ofServer;
     private final Parameters parameters;
@@ -116,13 +125,30 @@ public final class AdminClient {
         }
     }
 
+    /** Sends a query to the state machine of one server, as a stale read. Blocks. */
+    public ByteString query(RaftGroupId group, RaftPeer server, ByteString query) throws IOException {
+        RaftClientRequest request = RaftClientRequest.newBuilder()
+                .setClientId(id)
+                .setServerId(server.getId())
+                .setGroupId(group)
+                .setCallId(CallId.getAndIncrement())
+                .setMessage(Message.valueOf(query))
+                .setType(RaftClientRequest.staleReadRequestType(-1))
+                .build();
+        RaftClientReply reply = await(server, List.of(group, query), () -> connections.send(server, request));
+        if (!reply.isSuccess()) {
+            throw new IOException(server.getId() + " has rejected a query of " + group, reply.getException());
+        }
+        return reply.getMessage().getContent();
+    }
+
     private <Q, R> R send(RaftPeer server, AdminCall<Q, R> call) throws IOException {
+        return await(server, call.message(), () -> connections.send(server, call, REQUEST_TIMEOUT));
+    }
+
+    private <R> R await(RaftPeer server, Object content, Supplier<CompletableFuture<R>> sender) throws IOException {
         try {
-            return budget.send(
-                            connections.adminKey(server),
-                            call.message(),
-                            () -> connections.send(server, call, REQUEST_TIMEOUT))
-                    .get();
+            return budget.send(connections.adminKey(server), content, sender).get();
         } catch (ExecutionException e) {
             throw IOUtils.toIOException(e);
         } catch (InterruptedException e) {

@@ -1,9 +1,19 @@
 package io.filereplication.manifest;
 
+import io.filereplication.workaround.LogSegments;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.raftlog.RaftLogIOException;
+import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,6 +49,51 @@ public final class LogHistory {
             history = beginning(index, log);
         }
         return history;
+    }
+
+    /** Returns the history of a Raft directory that no server has open, or null. Skips damaged files. Blocks. */
+    public static @Nullable UUID inDirectory(Path directory, RaftProperties ofServer) throws IOException {
+        for (Path place : RaftDirectory.snapshotPlaces(directory)) {
+            for (Path file : RaftDirectory.list(place, "snapshot.*")) {
+                UUID history = Files.isRegularFile(file) ? SnapshotReader.historyIn(file) : null;
+                if (history != null) {
+                    return history;
+                }
+            }
+        }
+        // Only the first session has no predecessor in the whole log, so the search must begin at its start.
+        List<UUID> found = new ArrayList<>();
+        long next = 0;
+        while (found.isEmpty() && next >= 0 && next < MAX_ENTRIES) {
+            next = readSegment(directory, next, ofServer, found);
+        }
+        return found.isEmpty() ? null : found.get(0);
+    }
+
+    /** Adds the sessions of the segment that begins at {@code first}. Returns the index of the next one, or -1. */
+    private static long readSegment(Path directory, long first, RaftProperties ofServer, List<UUID> sessions)
+            throws IOException {
+        String glob = "log_{inprogress_" + first + "," + first + "-*}";
+        for (Path file : RaftDirectory.list(directory.resolve("current"), glob)) {
+            // Ratis deletes an empty file when it matches the name.
+            LogSegmentPath segment = Files.size(file) == 0 ? null : LogSegmentPath.matchLogSegment(file);
+            if (segment == null) {
+                continue;
+            }
+            try {
+                LogSegments.read(
+                        segment,
+                        RaftServerConfigKeys.Log.Appender.bufferByteLimit(ofServer),
+                        entry -> Optional.ofNullable(LogEntries.beginning(
+                                        entry.getStateMachineLogEntry().getLogData()))
+                                .ifPresent(sessions::add));
+            } catch (IOException | IllegalStateException damaged) {
+                return -1;
+            }
+            String name = String.valueOf(file.getFileName());
+            return name.contains("-") ? Long.parseLong(name.substring(name.indexOf('-') + 1)) + 1 : -1;
+        }
+        return -1;
     }
 
     private static @Nullable UUID beginning(long index, RaftLog log) {

@@ -6,9 +6,13 @@ import io.filereplication.Sha256;
 import io.filereplication.manifest.proto.ManifestProtocol.EntryProto;
 import io.filereplication.manifest.proto.ManifestProtocol.SessionProto;
 import io.filereplication.manifest.proto.ManifestProtocol.SnapshotHeaderProto;
+import java.io.DataInputStream;
+import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.util.Arrays;
 import java.util.Iterator;
@@ -42,6 +46,23 @@ final class SnapshotReader {
         this.in = in;
         this.group = group;
         this.supportedFormat = supportedFormat;
+    }
+
+    /** Reads only the header, which is the first block. Returns null if it is damaged or has no history. */
+    static @Nullable UUID historyIn(Path file) throws IOException {
+        try (DataInputStream in = new DataInputStream(Files.newInputStream(file))) {
+            boolean isSnapshot = Arrays.equals(in.readNBytes(SnapshotFormat.MAGIC.length), SnapshotFormat.MAGIC);
+            if (!isSnapshot || in.readInt() < 1 || in.readByte() != SnapshotFormat.HEADER) {
+                return null;
+            }
+            in.skipNBytes(Integer.BYTES); // the length of the block
+            SnapshotHeaderProto header = SnapshotHeaderProto.parseDelimitedFrom(in);
+            UUID history =
+                    header == null ? LogEntries.NO_HISTORY : new UUID(header.getHistoryHigh(), header.getHistoryLow());
+            return history.equals(LogEntries.NO_HISTORY) ? null : history;
+        } catch (EOFException | InvalidProtocolBufferException damaged) {
+            return null;
+        }
     }
 
     /** Reads to the end. Throws {@link CorruptSnapshotException} or {@link UnsupportedSnapshotException}. */

@@ -84,6 +84,9 @@ public final class LogIdentity {
         @Nullable
         UUID history();
 
+        /** Returns false if this log, which has no history yet, must not get the one that {@code peer} describes. */
+        boolean accepts(MemberLog peer);
+
         /** Returns the summary of this node's committed entries; see {@link Commits}. */
         List<Commit> commits();
 
@@ -206,7 +209,7 @@ public final class LogIdentity {
             return rejected(from, " has a log that has diverged from that of " + self);
         }
         UUID history = ownLog.history();
-        return conflict != null || (history != null && !reply.fits(history.toString()))
+        return conflict != null || (history != null ? !reply.fits(history.toString()) : !ownLog.accepts(reply))
                 ? rejected(from, " belongs to another history of the group, not to that of " + self)
                 : new Identity(reply, Optional.empty());
     }

@@ -75,6 +75,11 @@ public final class LogWitness implements AutoCloseable {
         this.recorded = former;
     }
 
+    /** Returns true if a node has used this storage root with a log. */
+    public static boolean hasPosition(Path storageRoot) {
+        return Files.exists(storageRoot.resolve(FilePath.RESERVED_SEGMENT).resolve(FILE_NAME));
+    }
+
     private static @Nullable LogPosition read(Path file, NodeLog log) {
         try (InputStream in = Files.newInputStream(file)) {
             LogPosition found = LogPosition.parse(in.readNBytes(LogPosition.MAX_BYTES));

@@ -27,6 +27,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiPredicate;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -111,6 +112,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
      * @param division returns null until the server serves the group
      * @param isCurrent true once this process has applied everything that was committed before it started
      * @param isEstablished true if an application's own server knows that another member has the group's log
+     * @param acceptsHistory false if this log, which has no history yet, must not get the peer's. Its second argument
+     *     is true if the log is empty
      * @param onChange called after each check, without a lock. Must not block
      * @param time its workers may wait for a disk
      */
@@ -119,6 +122,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             Manifest manifest,
             BooleanSupplier isCurrent,
             BooleanSupplier isEstablished,
+            BiPredicate<MemberLog, Boolean> acceptsHistory,
             Runnable onChange,
             Scheduler time,
             NodeLog log) {}
@@ -541,6 +545,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
         public @Nullable UUID history() {
             LocalLog log = state.log();
             return log == null ? host.manifest().history() : log.history();
+        }
+
+        @Override
+        public boolean accepts(MemberLog peer) {
+            return host.acceptsHistory().test(peer, hasEmptyLog());
         }
 
         @Override

@@ -1,73 +1,64 @@
 package io.filereplication.plugin;
 
-import io.filereplication.FileEntry;
-import io.filereplication.FileEvents;
-import io.filereplication.StorageException;
-import io.filereplication.departure.KnownServers;
-import io.filereplication.departure.KnownServers.State;
+import io.filereplication.beside.GroupOwner;
+import io.filereplication.beside.GroupRecord;
+import io.filereplication.beside.RecordFormat;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
-import io.filereplication.plugin.GroupTracker.Duty;
+import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.setup.FileGroupDirectories;
+import io.filereplication.setup.RaftDirectories;
+import io.filereplication.time.Deadline;
 import java.io.IOException;
-import java.io.InterruptedIOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
-import org.apache.ratis.util.function.CheckedRunnable;
-import org.jspecify.annotations.Nullable;
+import org.apache.ratis.util.LifeCycle;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Gives each group of a {@link FileReplicationServer} its files. The call of the registry shows that a group is added.
- * Ratis reports a removal only to the application's state machine, so this class polls for removals.
- *
- * <pre>
- *           removed            released              deleteFiles
- *   beside ---------> leaving ----------> set aside ------------> gone
- *      ^                 |  ^--- recalled ---|
- *      +-- added again --+-------------------+
- * </pre>
- *
- * <p>Thread-safe. The lock is held while storage is opened or closed, so that a group which is removed and added again
- * keeps that order. Ratis calls the registry on the one thread that starts all groups, so no code waits for the start
- * of a group while it holds the lock.
+ * Gives the groups of a {@link FileReplicationServer} to the {@link GroupOwner}: those on the disk at the start, those
+ * that the server adds, and those that another server recalls. Also has the application's calls that wait for the
+ * owner. Thread-safe.
  */
 final class ApplicationGroups implements StateMachine.Registry {
     private static final Logger LOG = LoggerFactory.getLogger(ApplicationGroups.class);
-    private static final Duration INTERVAL = Duration.ofSeconds(1);
+    private static final Duration INTERVAL = Duration.ofMillis(250);
 
     private final GroupTable table;
     private final GroupHomes homes;
     private final StateMachine.Registry registry;
+    private final Predicate<RaftGroupId> getsFiles;
     private final NodeLog log;
-    /** The application's groups that the server has. Changed only under the lock. */
-    private final Set<RaftGroupId> present = ConcurrentHashMap.newKeySet();
-    /** The settings of the groups whose files are open. Those that are not {@link #present} are leaving. */
-    private final Map<RaftGroupId, GroupSettings> open = new HashMap<>();
-    /** The settings with which the next poll opens the files of a group again. */
-    private final Map<RaftGroupId, GroupSettings> toReopen = new HashMap<>();
-
-    private final Set<RaftGroupId> beingDeleted = new HashSet<>();
+    /** The groups for which the application has supplied a state machine. The next addition drops the removed ones. */
+    private final Set<RaftGroupId> supplied = ConcurrentHashMap.newKeySet();
     /** The registry's replies for the stored groups, until the server requests them. */
-    private final Map<RaftGroupId, @Nullable StateMachine> prepared = new HashMap<>();
+    private final Map<RaftGroupId, Optional<StateMachine>> prepared = new ConcurrentHashMap<>();
 
-    ApplicationGroups(GroupTable table, GroupHomes homes, StateMachine.Registry registry) {
+    ApplicationGroups(
+            GroupTable table, GroupHomes homes, StateMachine.Registry registry, Predicate<RaftGroupId> getsFiles) {
         this.table = table;
         this.homes = homes;
         this.registry = registry;
+        this.getsFiles = getsFiles;
         this.log = NodeLog.of(table.shared.self, null, table.scheduler);
     }
 
@@ -75,9 +66,9 @@ final class ApplicationGroups implements StateMachine.Registry {
      * Opens the files of the groups that the server will start with, because Ratis may load a file group before the
      * application's group. Sets all other file groups aside, because Ratis gives each log a large buffer.
      */
-    synchronized ApplicationGroups start() throws IOException {
-        Set<RaftGroupId> besideKnown = new HashSet<>();
-        homes.ids().forEach(id -> besideKnown.add(GroupBeside.idOf(id)));
+    ApplicationGroups start() throws IOException {
+        Set<RaftGroupId> known = homes.ids();
+        Set<RaftGroupId> besideKnown = known.stream().map(GroupBeside::idOf).collect(Collectors.toSet());
         RaftGroupId first = homes.first();
         if (first != null) {
             prepared.put(first, add(first));
@@ -94,266 +85,184 @@ final class ApplicationGroups implements StateMachine.Registry {
                 directoriesOf(id).setAside();
             }
         }
-        for (RaftGroupId ofFiles : besideKnown) {
-            if (table.find(ofFiles) == null && wasServing(ofFiles)) {
-                table.onRecalled(ofFiles, List.of());
+        for (RaftGroupId id : known) {
+            if (!supplied.contains(id) && wasServing(id)) {
+                resume(id, List.of());
             }
         }
-        table.scheduler.executeAfter(INTERVAL, this::poll);
+        table.sendRecallsTo(this::onRecalled);
         return this;
     }
 
     /** The remains of a removed group must not prevent the start. */
-    private boolean wasServing(RaftGroupId ofFiles) {
+    private boolean wasServing(RaftGroupId id) {
         try {
-            return KnownServers.read(directoriesOf(ofFiles))
-                            .orElse(KnownServers.NONE)
-                            .state()
-                    == State.SERVING;
+            return RecordFormat.read(directoriesOf(GroupBeside.idOf(id))).state() == GroupRecord.State.SERVING;
         } catch (IOException e) {
-            log.warn(LOG, "cannot read the last members of the file group {}: {}", ofFiles, Reasons.of(e));
+            log.warn(LOG, "cannot read the last members of {}: {}", id, Reasons.of(e));
             return false;
         }
     }
 
-    /** Returns true if the application has supplied the state machine of this group. Never blocks. */
+    private void onRecalled(RaftGroupId ofFiles, List<RaftPeer> voters) {
+        try {
+            for (RaftGroupId id : homes.ids()) {
+                if (GroupBeside.idOf(id).equals(ofFiles)) {
+                    resume(id, voters);
+                }
+            }
+        } catch (IOException e) {
+            log.failure(LOG, "cannot open the file group {} again: {}", ofFiles, Reasons.of(e));
+        }
+    }
+
+    private void resume(RaftGroupId id, List<RaftPeer> voters) throws IOException {
+        if (!homes.isTakenOver(id)) {
+            table.owner.recall(HostedGroup.removed(table, homes, id), voters);
+        }
+    }
+
+    /** Returns true if the application has supplied the state machine of a group that the server has. Never blocks. */
     boolean contains(RaftGroupId id) {
-        return present.contains(id);
+        return supplied.contains(id);
     }
 
     @Override
     @SuppressWarnings("NullAway") // Ratis's interface is not annotated.
-    public synchronized StateMachine apply(RaftGroupId id) {
+    public StateMachine apply(RaftGroupId id) {
         try {
-            while (beingDeleted.contains(id)) {
-                wait();
-            }
-            return prepared.containsKey(id) ? prepared.remove(id) : add(id);
+            Optional<StateMachine> known = prepared.remove(id);
+            return (known != null ? known : add(id)).orElse(null);
         } catch (IOException e) {
             throw new UncheckedIOException(e.getMessage(), e);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new UncheckedIOException(new InterruptedIOException("The files of " + id + " are being deleted"));
         }
     }
 
-    private @Nullable StateMachine add(RaftGroupId id) throws IOException {
+    private Optional<StateMachine> add(RaftGroupId id) throws IOException {
         StateMachine own = registry.apply(id);
         if (own == null) {
-            return null;
+            return Optional.empty();
         }
-        GroupSettings settings = homes.settingsOf(id);
-        // Files that are still open have settings which may refer to the former state machine.
-        if (tryClose(id)) {
-            openFiles(settings);
-        } else {
-            besideOf(id).ifPresent(beside -> beside.tracker().onAddedAgain());
-            if (!settings.equals(open.get(id))) {
-                toReopen.put(id, settings);
-            }
+        forgetRemoved();
+        boolean hasFiles = getsFiles.test(id) || hasStored(id);
+        table.setDeclined(id, !hasFiles);
+        if (hasFiles) {
+            HostedGroup.added(table, homes, homes.settingsOf(id)).arrive();
         }
-        present.add(id);
-        return own;
+        supplied.add(id);
+        return Optional.of(own);
     }
 
-    @SuppressWarnings("ReferenceEquality") // The puller collects no events for this constant.
-    private void openFiles(GroupSettings settings) throws IOException {
-        RaftGroupId id = settings.group();
-        try {
-            if (settings.manifest() != null) {
-                table.add(settings, null);
-            } else if (settings.events() == FileEvents.NONE) {
-                table.addBeside(settings);
-            } else {
-                table.addBeside(settings.withEvents(new EventsWhile(() -> contains(id), settings.events())));
-            }
-        } catch (StorageException e) {
-            throw new IOException(e.getMessage(), e);
-        }
-        open.put(id, settings);
-        besideOf(id).ifPresent(beside -> beside.removal().keepLogAlways());
-        table.require(id).openControlSocket(homes.register(id));
-    }
-
-    /** Returns false while the file group starts. Ratis 3.3.0 would forget it, but keep its directory locked. */
-    private boolean tryClose(RaftGroupId id) {
-        if (open.containsKey(id)) {
-            if (!besideOf(id).map(GroupBeside::tryStop).orElse(true)) {
-                return false;
-            }
-            table.removeBeside(id);
-            table.remove(id);
-            open.remove(id);
-        }
-        toReopen.remove(id);
-        return true;
-    }
-
-    /** Repeats until the plugin is closed. Takes the lock for one group at a time, because an addition waits for it. */
-    private void poll() {
-        try {
-            RaftServer server = table.server.started();
-            if (server != null) {
-                noteRemovals(server).forEach(id -> attempt(id, () -> advance(id)));
-                table.takeRecalled().forEach((ofFiles, voters) -> attempt(ofFiles, () -> resume(ofFiles, voters)));
-            }
-        } finally {
-            table.scheduler.executeAfter(INTERVAL, this::poll);
+    private void forgetRemoved() {
+        for (RaftGroupId id : removedOf(supplied)) {
+            supplied.remove(id);
+            table.setDeclined(id, false);
         }
     }
 
-    private void attempt(RaftGroupId id, CheckedRunnable<IOException> step) {
-        try {
-            if (!Thread.currentThread().isInterrupted()) {
-                step.run();
-            }
-        } catch (IOException | RuntimeException e) {
-            if (!Thread.currentThread().isInterrupted()) {
-                log.failure(LOG, "cannot open or close the files of {}: {}", id, Reasons.of(e));
-            }
+    /** The groups among {@code ids} that the running server lacks. */
+    private Set<RaftGroupId> removedOf(Set<RaftGroupId> ids) {
+        RaftServer server = table.server.started();
+        if (server == null || server.getLifeCycleState() != LifeCycle.State.RUNNING) {
+            return Set.of();
         }
+        Set<RaftGroupId> removed = new HashSet<>(ids);
+        server.getGroupIds().forEach(removed::remove);
+        return removed;
     }
 
-    /** Returns the groups that may need a step. */
-    private synchronized Set<RaftGroupId> noteRemovals(RaftServer server) {
-        Set<RaftGroupId> served = new HashSet<>();
-        server.getGroupIds().forEach(served::add);
-        present.retainAll(served);
-        toReopen.keySet().retainAll(served);
-        Set<RaftGroupId> ids = new HashSet<>(open.keySet());
-        ids.addAll(toReopen.keySet());
-        return ids;
-    }
-
-    private synchronized void advance(RaftGroupId id) throws IOException {
-        GroupSettings settings = toReopen.getOrDefault(id, open.get(id));
-        GroupBeside beside = besideOf(id).orElse(null);
-        if (settings == null) {
-            return;
-        }
-        if (contains(id)) {
-            if (toReopen.containsKey(id)
-                    || (beside != null && beside.tracker().isStranded() && table.followsMembers())) {
-                reopen(settings);
-            }
-        } else if (beside == null
-                || beside.removal().problem().isPresent()
-                || beside.tracker().duty() instanceof Duty.Released) {
-            release(id);
-        } else if (beside.tracker().duty() instanceof Duty.Beside) {
-            beside.tracker().onRemoved();
-        } else if (beside.tracker().isStranded()) {
-            reopen(settings);
-        }
-    }
-
-    private void reopen(GroupSettings settings) throws IOException {
-        RaftGroupId id = settings.group();
-        if (tryClose(id)) {
-            log.info(LOG, "opens the files of {} again", id);
-            toReopen.put(id, settings); // so that the next poll tries again after a failure
-            openFiles(settings);
-            toReopen.remove(id);
-        }
-    }
-
-    private void release(RaftGroupId id) throws IOException {
-        if (tryClose(id)) {
-            FileGroupDirectories directories = directoriesOf(GroupBeside.idOf(id));
-            directories.setAside();
-            Optional<KnownServers> known = KnownServers.read(directories);
-            if (known.isPresent()) {
-                known.get().in(State.UNUSED).write(directories.membersFile());
-            }
-            log.info(LOG, "no longer serves the files of {}, which stay on the disk until deleteFiles is called", id);
-        }
-    }
-
-    /** Opens a file group without the application's group, which may be on {@code voters}. */
-    private synchronized void resume(RaftGroupId ofFiles, List<RaftPeer> voters) throws IOException {
-        for (RaftGroupId id : homes.ids()) {
-            if (GroupBeside.idOf(id).equals(ofFiles) && isClosed(id) && !homes.isTakenOver(id)) {
-                FileGroupDirectories directories = directoriesOf(ofFiles);
-                KnownServers.read(directories)
-                        .orElse(KnownServers.NONE)
-                        .with(voters)
-                        .write(directories.membersFile());
-                openFiles(homes.settingsOfRemoved(id));
-                advance(id);
-            }
-        }
-    }
-
-    private boolean isClosed(RaftGroupId id) {
-        return !contains(id) && !open.containsKey(id) && !beingDeleted.contains(id);
+    /** Returns true if the group has a storage root, a log or a record on this server. */
+    private boolean hasStored(RaftGroupId id) throws IOException {
+        FileGroupDirectories directories = directoriesOf(GroupBeside.idOf(id));
+        return homes.ids().contains(id) || directories.hasLogDirectory() || Files.exists(directories.membersFile());
     }
 
     /** See {@link FileReplicationServer#deleteFiles}. */
-    void deleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
-        new FileDeletion(id, this, table, homes).run(timeout);
+    void deleteFiles(RaftGroupId id, Duration timeout, boolean isForced) throws IOException, InterruptedException {
+        Deadline deadline = new Deadline(table.scheduler, Objects.requireNonNull(timeout, "timeout"));
+        requireRemoved(Objects.requireNonNull(id, "id"));
+        if (!hasStored(id)) {
+            return;
+        }
+        HostedGroup removed = HostedGroup.removed(table, homes, id);
+        while (true) {
+            CompletableFuture<Optional<String>> attempt = table.owner.delete(removed, isForced);
+            while (!table.scheduler.await(attempt, INTERVAL)) {
+                requireRunning();
+            }
+            Optional<String> reason = HostedGroup.join(attempt);
+            if (reason.isEmpty()) {
+                return;
+            }
+            requireRemoved(id);
+            if (deadline.isOver()) {
+                throw new MemberChangeException(
+                        Kind.TIMED_OUT,
+                        "The files of " + id + " may still need " + table.shared.self + ", because " + reason.get()
+                                + ". Nothing was deleted. Try again later"
+                                + (isForced ? "" : ", or call forceDeleteFiles if that group is deleted everywhere"));
+            }
+            table.scheduler.sleep(INTERVAL);
+        }
     }
 
-    /** Runs {@code deletion} without the lock, and keeps the files closed meanwhile. Returns false if they are open. */
-    boolean whileClosed(RaftGroupId id, CheckedRunnable<IOException> deletion) throws IOException {
-        synchronized (this) {
-            if (!isClosed(id)) {
-                return false;
-            }
-            beingDeleted.add(id);
+    private void requireRunning() {
+        RaftServer server = table.server.started();
+        if (server == null || server.getLifeCycleState().isClosingOrClosed()) {
+            throw new IllegalStateException(
+                    "Server " + table.shared.self + " is not running: delete files between its start and its close");
         }
+    }
+
+    private void requireRemoved(RaftGroupId id) throws MemberChangeException {
+        requireRunning();
+        for (Path directory : RaftDirectories.of(table.shared.properties, id)) {
+            if (Files.exists(directory)) {
+                throw new MemberChangeException(
+                        Kind.INVALID,
+                        table.shared.self + " still has " + id + " in " + directory
+                                + ". Nothing was deleted. Remove that group first, with its directory");
+            }
+        }
+    }
+
+    /**
+     * Waits until the files of the removed groups no longer need this server. See {@link FileReplicationServer#close}.
+     */
+    void awaitDepartures() {
+        Duration timeout = table.shared.settings.closeTimeout();
+        Deadline deadline = new Deadline(table.scheduler, timeout);
+        Set<RaftGroupId> moving = new HashSet<>(removedOf(table.owner.ids()));
         try {
-            deletion.run();
-            return true;
-        } finally {
-            synchronized (this) {
-                beingDeleted.remove(id);
-                notifyAll();
+            while (!moving.isEmpty() && !deadline.isOver()) {
+                Map<RaftGroupId, CompletableFuture<Boolean>> checks = new HashMap<>();
+                moving.forEach(id -> checks.put(id, table.owner.isMovingAway(id)));
+                for (Map.Entry<RaftGroupId, CompletableFuture<Boolean>> check : checks.entrySet()) {
+                    CompletableFuture<Boolean> isMoving = check.getValue().exceptionally(failure -> true);
+                    if (table.scheduler.await(isMoving, deadline.left()) && !isMoving.join()) {
+                        moving.remove(check.getKey());
+                    }
+                }
+                if (!moving.isEmpty()) {
+                    table.scheduler.sleep(Collections.min(List.of(INTERVAL, deadline.left())));
+                }
             }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
         }
-    }
-
-    private Optional<GroupBeside> besideOf(RaftGroupId id) {
-        return table.beside(GroupBeside.idOf(id));
+        moving.removeIf(id -> table.find(GroupBeside.idOf(id)) == null && !wasServing(id));
+        if (!moving.isEmpty()) {
+            log.error(
+                    LOG,
+                    "is closed although the files of the removed {} may still need it. Nothing was deleted. Start this"
+                            + " server again with the same id and directories, and keep it running until awaitRemoved"
+                            + " returns. To wait longer, raise {}",
+                    moving,
+                    FileReplicationConfigKeys.CLOSE_TIMEOUT_KEY);
+        }
     }
 
     private FileGroupDirectories directoriesOf(RaftGroupId ofFiles) {
         return new FileGroupDirectories(ofFiles, table.shared.properties);
-    }
-
-    /** The application expects no events of a group that it has removed, although its files may still change. */
-    private record EventsWhile(BooleanSupplier isWanted, FileEvents listener) implements FileEvents {
-        private FileEvents target() {
-            return isWanted.getAsBoolean() ? listener : NONE;
-        }
-
-        @Override
-        public void onSwitched(List<FileEntry> published, List<FileEntry> removed) {
-            target().onSwitched(published, removed);
-        }
-
-        @Override
-        public void onPublished(FileEntry entry) {
-            target().onPublished(entry);
-        }
-
-        @Override
-        public void onReplaced(FileEntry before, FileEntry entry) {
-            target().onReplaced(before, entry);
-        }
-
-        @Override
-        public void onRemoved(FileEntry entry) {
-            target().onRemoved(entry);
-        }
-
-        @Override
-        public void onReadinessChanged(boolean ready) {
-            target().onReadinessChanged(ready);
-        }
-
-        @Override
-        public void onMissed(long count) {
-            target().onMissed(count);
-        }
     }
 }

@@ -105,6 +105,22 @@ public interface FileReplicationConfigKeys {
     }
 
     /**
+     * The longest time that the close of an embedded server waits for the files of its removed groups to move. From 0s
+     * to 1day.
+     */
+    String CLOSE_TIMEOUT_KEY = PREFIX + ".close.timeout";
+
+    TimeDuration CLOSE_TIMEOUT_DEFAULT = TimeDuration.valueOf(20, TimeUnit.SECONDS);
+
+    static TimeDuration closeTimeout(RaftProperties properties, Consumer<String> log) {
+        return EffectiveValue.time(properties, CLOSE_TIMEOUT_KEY, CLOSE_TIMEOUT_DEFAULT, "0s", "1day", log);
+    }
+
+    static void setCloseTimeout(RaftProperties properties, TimeDuration value) {
+        setTimeDuration(properties::setTimeDuration, CLOSE_TIMEOUT_KEY, value);
+    }
+
+    /**
      * Parses a size as Ratis does, and also as {@code fr} prints it: {@code 50GiB}, {@code 1.5 MiB}. All units are
      * powers of 1,024. Any other text is an {@link IllegalArgumentException}. That includes {@code 1.500MB}, because
      * its point could separate thousands.

@@ -4,7 +4,7 @@ import io.filereplication.Checkpoints;
 import io.filereplication.Internal;
 import io.filereplication.NodeId;
 import io.filereplication.StorageException;
-import io.filereplication.departure.Referrals;
+import io.filereplication.beside.Referrals;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.NodeLog;
 import io.filereplication.membership.Enrollment;
@@ -712,8 +712,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
             interceptors.add(new StartingGroupFix(local::get));
             interceptors.add(new PeerDiscovery(
                     local, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
-            interceptors.add(
-                    new Referrals(properties, groups::storesApplicationOf, groups::onRecalled, groups::beforeRemoval));
+            interceptors.add(new Referrals(properties, groups));
             interceptors.add(new HistoryGuard(groups::participation));
             return interceptors;
         }

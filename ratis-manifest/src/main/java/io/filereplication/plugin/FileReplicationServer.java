@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -36,7 +37,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A group that is added to the running server gets files too. If you remove a group, the server keeps serving its
  * files until the file group has removed this server, or until all last known members reply that they lack your group.
- * The files and their manifest then stay on the disk, and return with the group, unless you call {@link #deleteFiles}.
+ * The files and their manifest then stay on the disk until you call {@link #deleteFiles}. They return if you add the
+ * group to its last members again. Any other group with the same id begins without files. A server that still has the
+ * earlier ones renames their storage root and their log, and reports {@code earlier_files}.
  *
  * <p>Thread-safe.
  */
@@ -74,8 +77,10 @@ public final class FileReplicationServer implements AutoCloseable {
     /**
      * Everything about the files beside one of the application's groups: readiness, status, statistics. Call this
      * method again after this server has left the group and joined it again, because the earlier object may be closed.
+     * That also happens shortly after the addition of a group, if the server has files of an earlier one with that id.
      *
-     * @throws IllegalArgumentException if the server has no such group, and no longer serves its files
+     * @throws IllegalArgumentException if the server has no such group and no longer serves its files, or if
+     *     {@link Builder#chooseGroups} has excluded it
      */
     public ReplicatedGroup group(RaftGroupId id) {
         return owned.plugin.group(id);
@@ -86,9 +91,10 @@ public final class FileReplicationServer implements AutoCloseable {
      * unregistered files, and the log and the markers of the file group. The secret and the other groups stay. Does
      * nothing if the group has no files here. After a failure or a crash, repeat the call.
      *
-     * <p>Waits until the files have moved to the group's present members, or all last known members reply that they
-     * lack the group and its directory. To use the id of a deleted group for a new one, first make this call on all its
-     * former members.
+     * <p>The files of a group that has moved are deleted only after its present members have had all of them. The
+     * server stores that proof when it gets it, and then needs no other server, unless the group returns or recalls it.
+     * Without the proof, this method waits until all last known members reply that they lack the group and its
+     * directory. The directories of {@code earlier_files} always stay.
      *
      * <p>This server cannot trace a group that has left a server with release 0.6.0 or older, or whose manifest is
      * inside your state machine. If such a group has moved, first check that its present members have all files.
@@ -100,9 +106,17 @@ public final class FileReplicationServer implements AutoCloseable {
      * @throws IllegalStateException before {@link #start()} or after {@link #close()}
      */
     public void deleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
-        Objects.requireNonNull(id, "id");
-        Objects.requireNonNull(timeout, "timeout");
-        Objects.requireNonNull(owned.application).deleteFiles(id, timeout);
+        Objects.requireNonNull(owned.application).deleteFiles(id, timeout, false);
+    }
+
+    /**
+     * Like {@link #deleteFiles}, for a group that was deleted while a member is permanently lost. Servers that do not
+     * reply are ignored, so <b>this call loses files if the group still lives on such a server</b>. It also deletes
+     * files whose group has moved on with another history. It still fails while this server has the group, or while a
+     * server that replies needs the files.
+     */
+    public void forceDeleteFiles(RaftGroupId id, Duration timeout) throws IOException, InterruptedException {
+        Objects.requireNonNull(owned.application).deleteFiles(id, timeout, true);
     }
 
     /** The plugin, for metrics and bandwidth limits. This object starts and closes it. */
@@ -130,9 +144,15 @@ public final class FileReplicationServer implements AutoCloseable {
      * Hands over each file group that this server leads, stops the replication, and closes the Ratis server.
      * Idempotent.
      *
-     * <p>Like Ratis, this method waits until the application's state machines have written their last snapshots and are
-     * closed. It waits at most 30 s longer for the rest of the server. The wait for the state machines also ends after
-     * 30 s if the thread is interrupted, if a state machine makes the call, or if another call is closing the server.
+     * <p>If you have removed groups that have moved to other servers, this method first waits until their files have
+     * followed, for at most 20 s in all ({@link FileReplicationConfigKeys#CLOSE_TIMEOUT_KEY}). If they have not, it
+     * deletes nothing and logs an error. Those files then lack a quorum until this server is started again. Before you
+     * close a server with many files for ever, call {@link ReplicatedGroup#awaitRemoved}.
+     *
+     * <p>Like Ratis, this method then waits until the application's state machines have written their last snapshots
+     * and are closed. It waits at most 30 s longer for the rest of the server. The wait for the state machines also
+     * ends after 30 s if the thread is interrupted, if a state machine makes the call, or if another call is closing
+     * the server.
      */
     @Override
     public void close() {
@@ -161,6 +181,7 @@ public final class FileReplicationServer implements AutoCloseable {
         private boolean followsMembers = true;
         private Consumer<FileReplicationPlugin.Builder> pluginOptions = plugin -> {};
         private UnaryOperator<GroupSettings> groupOptions = UnaryOperator.identity();
+        private Predicate<RaftGroupId> getsFiles = group -> true;
 
         private Builder() {}
 
@@ -266,6 +287,19 @@ public final class FileReplicationServer implements AutoCloseable {
         }
 
         /**
+         * Chooses the groups that get files. By default, all do. Each file group costs about as much as a group of the
+         * application, including a second write buffer of Ratis in direct memory.
+         *
+         * <p>The choice only prevents new file groups: a group that has files on this server keeps them. All members of
+         * a group must choose alike. Otherwise the status of the others names the member that has excluded the group.
+         * Ratis's thread calls {@code choice} whenever the server gets a group, after your registry.
+         */
+        public Builder chooseGroups(Predicate<RaftGroupId> choice) {
+            getsFiles = Objects.requireNonNull(choice, "choice");
+            return this;
+        }
+
+        /**
          * Sets options of the plugin: {@code configurePlugin(plugin -> plugin.shipSnapshots().tlsFromSecret())}.
          * {@code setSecrets} replaces the file {@code secret}. The id, the properties and the parameters come from this
          * builder. Calls add up.
@@ -313,7 +347,7 @@ public final class FileReplicationServer implements AutoCloseable {
                     builder,
                     server,
                     plugin -> new ApplicationGroups(
-                                    plugin.groups(), new GroupHomes(home, first, groupOptions), machines)
+                                    plugin.groups(), new GroupHomes(home, first, groupOptions), machines, getsFiles)
                             .start()));
         }
 

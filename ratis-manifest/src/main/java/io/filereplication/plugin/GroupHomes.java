@@ -3,9 +3,12 @@ package io.filereplication.plugin;
 import io.filereplication.FilePath;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
+import io.filereplication.log.Reasons;
 import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.plugin.ControlDirectory.Description;
+import io.filereplication.setup.FileGroupDirectories;
 import java.io.IOException;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -121,6 +124,12 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
         if (isTakenOver(id) || !Files.isDirectory(named.resolve(FilePath.RESERVED_SEGMENT))) {
             return Optional.empty();
         }
+        requireOnlyOwn(named, id, inUse);
+        return Optional.of(named);
+    }
+
+    /** Throws if the storage root of a group contains something that must stay. See {@link #deletableRootOf}. */
+    void requireOnlyOwn(Path named, RaftGroupId id, Collection<Path> inUse) throws IOException {
         List<Path> staying = new ArrayList<>(inUse);
         staying.addAll(List.of(home, home.resolve("secret")));
         for (RaftGroupId other : ids()) {
@@ -133,11 +142,9 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
             if (Files.exists(path) && leadsThrough(path, root)) {
                 throw new IOException("The storage root " + root + " of " + id + " contains " + path
                         + ", which must stay. Nothing was deleted. Unless another group uses the same root, delete the"
-                        + " group's files and "
-                        + FilePath.RESERVED_SEGMENT + " there yourself, and call this method again");
+                        + " group's files and " + FilePath.RESERVED_SEGMENT + " there yourself, and try again");
             }
         }
-        return Optional.of(named);
     }
 
     /** Returns true if an existing path ends inside the real path {@code root}, or uses a link there. */
@@ -148,6 +155,31 @@ record GroupHomes(Path home, @Nullable RaftGroupId first, UnaryOperator<GroupSet
             }
         }
         return false;
+    }
+
+    /** Gives a storage root a name of its own beside the old one, and returns that. A link to the root stays valid. */
+    static Path keepAsEarlier(Path root, @Nullable UUID history) throws IOException {
+        Path real = root.toRealPath();
+        Path earlier = FileGroupDirectories.earlierName(real, history);
+        try {
+            DurableFiles.LOCAL.move(real, earlier);
+        } catch (FileSystemException e) {
+            throw new IOException(
+                    "The storage root " + real + " has the files of an earlier group with this id, and cannot be"
+                            + " renamed (" + Reasons.of(e) + "). Stop this server, and move its content away",
+                    e);
+        }
+        Files.createDirectory(real);
+        return earlier;
+    }
+
+    /** The directories that {@link #keepAsEarlier} has made of this storage root. */
+    static List<Path> earlierRoots(Path root) throws IOException {
+        Path real = root.toRealPath();
+        String prefix = real.getFileName() + FileGroupDirectories.EARLIER;
+        return RaftDirectory.list(real.resolve("..").normalize(), "*" + FileGroupDirectories.EARLIER + "*").stream()
+                .filter(each -> String.valueOf(each.getFileName()).startsWith(prefix))
+                .toList();
     }
 
     /** Deletes the plugin's own directory last, because it identifies the storage root after a crash. */

@@ -49,7 +49,6 @@ final class GroupMonitor {
     private final GroupFiles files;
     private final LocalFiles store;
     private final DiskProbe disks;
-    private final @Nullable MemberReconciler reconciler;
     private final Scheduler polling;
     private final RemovedLeaderFix removedLeader = new RemovedLeaderFix();
 
@@ -62,7 +61,6 @@ final class GroupMonitor {
             GroupFiles files,
             LocalFiles store,
             DiskProbe disks,
-            @Nullable MemberReconciler reconciler,
             Scheduler polling) {
         this.context = context;
         this.manifest = manifest;
@@ -77,7 +75,6 @@ final class GroupMonitor {
         this.files = files;
         this.store = store;
         this.disks = disks;
-        this.reconciler = reconciler;
         this.polling = polling;
     }
 
@@ -85,9 +82,6 @@ final class GroupMonitor {
     void start() {
         puller.followsLog(health.isFit());
         polling.executeSoon(this::pollDisks);
-        if (reconciler != null) {
-            reconciler.start();
-        }
         polling.executeAfter(INTERVAL, () -> poll(new HashSet<>()));
     }
 

@@ -35,7 +35,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
-import org.apache.ratis.protocol.RaftGroupId;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -66,9 +65,6 @@ final class GroupParts implements AutoCloseable {
     /** Null if the application's own state machine contains the manifest. */
     private final @Nullable ManifestStateMachine stateMachine;
 
-    /** Null unless this group gets the members of an application's group. */
-    private final @Nullable MemberReconciler reconciler;
-
     private boolean isClosed;
 
     /** The parts of the plugin that each group uses. */
@@ -90,7 +86,7 @@ final class GroupParts implements AutoCloseable {
             Host host,
             GroupSettings settings,
             @Nullable Enrollment enrollment,
-            @Nullable RaftGroupId beside,
+            @Nullable HostedGroup beside,
             Runnable onRemoved)
             throws StorageException {
         Closer closer = new Closer(host.node().self + "@" + settings.group());
@@ -107,7 +103,7 @@ final class GroupParts implements AutoCloseable {
             Host host,
             GroupSettings settings,
             @Nullable Enrollment enrollment,
-            @Nullable RaftGroupId beside,
+            @Nullable HostedGroup beside,
             Runnable onRemoved)
             throws StorageException {
         this.closer = closer;
@@ -124,7 +120,6 @@ final class GroupParts implements AutoCloseable {
         raft = new GroupRaft(context, manifest, stateMachine, store, enrollment, beside, this::onStandingChecked);
         leadership = new GroupLeadership(context, manifest, raft);
         files = new GroupFiles(context, pull, manifest, store, raft);
-        reconciler = beside == null ? null : newReconciler(beside, host.followsMembers());
 
         disks = new DiskProbe(settings.storageRoot(), context::running, raft.health);
         status = newStatus(latencies, host.snapshots());
@@ -133,9 +128,7 @@ final class GroupParts implements AutoCloseable {
 
         lifecycle = newLifecycle(host.serving());
         subscribe();
-        if (beside != null) {
-            watchApplicationGroup(beside);
-        }
+        beside().ifPresent(group -> group.problemSources().forEach(status::addProblemSource));
     }
 
     private static PullerConfig pullerConfig(
@@ -157,23 +150,6 @@ final class GroupParts implements AutoCloseable {
         return machine;
     }
 
-    private MemberReconciler newReconciler(RaftGroupId ofApplication, boolean follows) {
-        return new MemberReconciler(
-                context,
-                ofApplication,
-                beside().orElseThrow().tracker(),
-                follows,
-                raft.members::where,
-                this::newRatisGroup,
-                leadership::transferTo);
-    }
-
-    private void watchApplicationGroup(RaftGroupId ofApplication) {
-        ApplicationGroupHealth health = new ApplicationGroupHealth(context, ofApplication, raft.members::where);
-        status.addProblemSource(health::problem);
-        health.start();
-    }
-
     private GroupStatus newStatus(PullLatencies latencies, SnapshotReport snapshots) {
         return new GroupStatus(
                 context,
@@ -186,7 +162,7 @@ final class GroupParts implements AutoCloseable {
                 disks,
                 latencies,
                 snapshots,
-                reconciler == null ? Optional::empty : reconciler::problem);
+                () -> beside().flatMap(GroupBeside::membersProblem));
     }
 
     private JoinHandler newJoinHandler() {
@@ -219,8 +195,7 @@ final class GroupParts implements AutoCloseable {
 
     private GroupLifecycle newLifecycle(DataStreamServing serving) {
         Scheduler polling = context.newScheduler("monitor", 2);
-        GroupMonitor monitor =
-                new GroupMonitor(context, manifest, raft, leadership, files, store, disks, reconciler, polling);
+        GroupMonitor monitor = new GroupMonitor(context, manifest, raft, leadership, files, store, disks, polling);
         Runnable startUpgrade = () -> upgrade.start(context::isLeader, files.clientScheduler);
         return new GroupLifecycle(context.id(), raft, files, status, monitor, startUpgrade, serving);
     }
@@ -269,13 +244,8 @@ final class GroupParts implements AutoCloseable {
         return new MemberChange(newRatisGroup(), context.scheduler());
     }
 
-    private RatisGroup newRatisGroup() {
-        return new RatisGroup(context, manifest, raft, files, status, requests, reconciler);
-    }
-
-    /** Empty unless this group gets the members of an application's group. */
-    Optional<MemberReconciler> reconciler() {
-        return Optional.ofNullable(reconciler);
+    RatisGroup newRatisGroup() {
+        return new RatisGroup(context, manifest, raft, files, status, requests);
     }
 
     /** Empty unless this group is beside an application's group. */

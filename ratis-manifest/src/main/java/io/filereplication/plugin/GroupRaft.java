@@ -38,7 +38,6 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
-import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
@@ -71,7 +70,7 @@ final class GroupRaft {
     /**
      * @param stateMachine null if the application's own state machine contains the manifest
      * @param enrollment null in an application's own server
-     * @param ofApplication the application's group whose members this group gets, or null
+     * @param hosted the application's group whose members this group gets, or null
      * @param onStandingChecked called after each check of this node's standing; must not block
      */
     GroupRaft(
@@ -80,7 +79,7 @@ final class GroupRaft {
             @Nullable ManifestStateMachine stateMachine,
             LocalFiles store,
             @Nullable Enrollment enrollment,
-            @Nullable RaftGroupId ofApplication,
+            @Nullable HostedGroup hosted,
             Runnable onStandingChecked)
             throws StorageException {
         this.context = context;
@@ -93,7 +92,7 @@ final class GroupRaft {
         // A server that does not use the plugin's registry has another state machine in this group.
         BooleanSupplier isInitialized =
                 () -> stateMachine == null || stateMachine.getServer().isDone();
-        beside = ofApplication == null ? null : new GroupBeside(ofApplication, context, members::where, isInitialized);
+        beside = hosted == null ? null : new GroupBeside(hosted, context, isInitialized);
         Scheduler scheduler = context.newScheduler("writer", Writer.WORKERS);
         Scheduler connections = context.newScheduler("connections", CONNECTION_WORKERS);
         Function<Supplier<Collection<RaftPeer>>, GroupClient> clients = peers -> context.own(new GroupClient(
@@ -106,6 +105,7 @@ final class GroupRaft {
                         manifest,
                         this::isCurrent,
                         () -> beside != null && beside.isEstablished(),
+                        (peer, isEmpty) -> beside == null || beside.acceptsLogOf(peer, isEmpty),
                         onStandingChecked,
                         context.scheduler(),
                         context.log()),
@@ -174,15 +174,9 @@ final class GroupRaft {
         return enrollment == null;
     }
 
-    /**
-     * Starts the checks of this node's standing, and adds a group beside the application's to the server. Call this
-     * once.
-     */
+    /** Starts the checks of this node's standing. Call this once. */
     void start() {
         participation.start();
-        if (beside != null) {
-            beside.start();
-        }
     }
 
     /** Empty unless this group gets the members of an application's group. */

@@ -1,6 +1,8 @@
 package io.filereplication.plugin;
 
 import io.filereplication.StorageException;
+import io.filereplication.beside.GroupOwner;
+import io.filereplication.beside.Referrals;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
@@ -14,13 +16,16 @@ import io.filereplication.setup.GroupStorage;
 import io.filereplication.setup.LocalServer;
 import io.filereplication.setup.RaftDirectories;
 import io.filereplication.setup.Rules;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Scheduler;
+import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.LeftOverGroup;
 import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -30,12 +35,16 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BiConsumer;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.util.function.CheckedRunnable;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -47,7 +56,7 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe. Storage is opened and closed without the lock. The id and the storage root of a group are reserved
  * before its storage is opened, and released after it is closed.
  */
-final class GroupTable {
+final class GroupTable implements Referrals.Receiver {
     private static final Logger LOG = LoggerFactory.getLogger(GroupTable.class);
     private static final Pattern GROUP_DIRECTORY = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
     /**
@@ -56,9 +65,15 @@ final class GroupTable {
      */
     private static final String FILE_GROUP = "file-group";
 
-    /** The scheduler for work that concerns all groups. It has one worker, and is closed before the groups. */
+    /** Each request to a silent server, and each change of members, blocks one worker of the {@link #owner}. */
+    private static final int OWNER_WORKERS = 4_096;
+    /** The longest wait of the application for a step of the {@link #owner}, whose disk may hang. */
+    private static final Duration STEP_TIMEOUT = Duration.ofSeconds(30);
+
+    /** The workers of the {@link #owner}, which closes them before the groups. */
     final Scheduler scheduler;
 
+    final GroupOwner owner;
     final LocalServer server;
     final SharedParts shared;
     private final GroupParts.Host host;
@@ -75,16 +90,21 @@ final class GroupTable {
      */
     private final Map<RaftGroupId, Participation> outliving = new HashMap<>();
 
-    /** The closed file groups that should be served again, with servers that have the application's group. */
-    private final Map<RaftGroupId, List<RaftPeer>> recalled = new HashMap<>();
+    /** The application's groups whose files are being closed and opened again. */
+    private final Set<RaftGroupId> reopening = new HashSet<>();
 
+    /** The application's groups without files, by the ids that their file groups would have. */
+    private final Map<RaftGroupId, RaftGroupId> declined = new ConcurrentHashMap<>();
+
+    private volatile BiConsumer<RaftGroupId, List<RaftPeer>> recalls = (ofFiles, voters) -> {};
     private boolean closed;
 
     GroupTable(GroupParts.Host host) {
         this.host = host;
         this.shared = host.node();
         this.server = host.server();
-        this.scheduler = shared.groupThreads.newScheduler(shared.self + "-table", 1);
+        this.scheduler = shared.groupThreads.newScheduler(shared.self + "-beside", OWNER_WORKERS);
+        this.owner = new GroupOwner(RaftIds.peerId(shared.self), scheduler);
     }
 
     /**
@@ -97,23 +117,46 @@ final class GroupTable {
         add(settings, enrollment, null);
     }
 
-    /**
-     * Opens the storage of the file group beside the application's group of {@code settings}. Call this before the
-     * server has that group.
-     */
+    /** Gives the application's group of {@code settings} files that stay open. Call this before the server has it. */
     void addBeside(GroupSettings settings) throws StorageException {
-        RaftGroupId id = GroupBeside.idOf(settings.group());
+        if (find(GroupBeside.idOf(settings.group())) != null) {
+            throw new IllegalArgumentException("Group " + settings.group() + " was added twice");
+        }
+        try {
+            HostedGroup.fixed(this, settings).arrive();
+        } catch (IOException e) {
+            throw e.getCause() instanceof StorageException cause
+                    ? cause
+                    : GroupRaft.unusable(
+                            RaftDirectories.of(shared.properties, GroupBeside.idOf(settings.group()))
+                                    .get(0),
+                            e);
+        }
+    }
+
+    /** Opens the storage of the file group beside {@code hosted}. {@code settings} have the application's id. */
+    void openBeside(HostedGroup hosted, GroupSettings settings) throws StorageException {
         synchronized (this) {
-            if (reserved.containsKey(settings.group()) || open.containsKey(id)) {
+            if (reserved.containsKey(settings.group())) {
                 throw new IllegalArgumentException("Group " + settings.group() + " was added twice");
             }
             withFilesBeside.add(settings.group());
         }
+        add(settings.withGroup(GroupBeside.idOf(settings.group())), null, hosted);
+    }
+
+    /** Runs {@code steps}, which close the files of a group and open them again. {@link #require} waits for that. */
+    void reopen(RaftGroupId ofApplication, CheckedRunnable<IOException> steps) throws IOException {
+        synchronized (this) {
+            reopening.add(ofApplication);
+        }
         try {
-            add(settings.withGroup(id), null, settings.group());
-            GroupBeside.hideIfEmpty(id, shared.properties);
-        } catch (IOException e) {
-            throw GroupRaft.unusable(RaftDirectories.of(shared.properties, id).get(0), e);
+            steps.run();
+        } finally {
+            synchronized (this) {
+                reopening.remove(ofApplication);
+                notifyAll();
+            }
         }
     }
 
@@ -122,7 +165,7 @@ final class GroupTable {
         return Set.copyOf(withFilesBeside);
     }
 
-    private void add(GroupSettings settings, @Nullable Enrollment enrollment, @Nullable RaftGroupId beside)
+    private void add(GroupSettings settings, @Nullable Enrollment enrollment, @Nullable HostedGroup beside)
             throws StorageException {
         RaftGroupId id = settings.group();
         Path root = settings.storageRoot().toAbsolutePath().normalize();
@@ -147,7 +190,7 @@ final class GroupTable {
         boolean isStarted;
         boolean tooLate;
         synchronized (this) {
-            open.put(id, new ReplicatedGroup(opened, beside == null ? id : beside));
+            open.put(id, new ReplicatedGroup(opened, beside == null ? id : beside.id()));
             isStarted = server.started() != null;
             tooLate = closed;
         }
@@ -217,8 +260,8 @@ final class GroupTable {
         return marked != null && marked.foreign().isEmpty();
     }
 
-    /** Returns true if the application's group beside this file group has a Raft directory. */
-    boolean storesApplicationOf(RaftGroupId ofFiles) {
+    @Override
+    public boolean storesApplicationOf(RaftGroupId ofFiles) {
         return storedIds().stream().map(GroupBeside::idOf).anyMatch(ofFiles::equals);
     }
 
@@ -265,11 +308,26 @@ final class GroupTable {
 
     /** Returns the file group with this id, or the one beside the application's group with this id. */
     synchronized ReplicatedGroup require(RaftGroupId id) {
-        ReplicatedGroup group = open.get(withFilesBeside.contains(id) ? GroupBeside.idOf(id) : id);
+        Deadline deadline = new Deadline(scheduler, STEP_TIMEOUT);
+        try {
+            while (lookUp(id) == null && reopening.contains(id) && !deadline.isOver()) {
+                TimeUnit.NANOSECONDS.timedWait(this, deadline.left().toNanos());
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        ReplicatedGroup group = lookUp(id);
         if (group == null) {
-            throw new IllegalArgumentException("Group " + id + " was not added to the plugin");
+            throw new IllegalArgumentException("Group " + id
+                    + (declined.containsValue(id)
+                            ? " has no files, because chooseGroups has excluded it"
+                            : " was not added to the plugin"));
         }
         return group;
+    }
+
+    private synchronized @Nullable ReplicatedGroup lookUp(RaftGroupId id) {
+        return open.get(withFilesBeside.contains(id) ? GroupBeside.idOf(id) : id);
     }
 
     private synchronized List<GroupParts> all() {
@@ -368,6 +426,7 @@ final class GroupTable {
             all = all();
         }
         all.forEach(group -> group.lifecycle.start());
+        owner.start();
     }
 
     /** Takes the file group beside an application's group off the server, and closes it. Its directories stay. */
@@ -380,28 +439,56 @@ final class GroupTable {
         }
     }
 
-    /** Call this before the server removes a group. See {@link GroupTracker#beforeRemoval}. */
-    void beforeRemoval(RaftGroupId ofApplication) {
-        beside(GroupBeside.idOf(ofApplication))
-                .ifPresent(beside -> beside.tracker().beforeRemoval());
+    /** Stores the last members of a group, so that a crash right after its removal cannot lose them. */
+    @Override
+    public void beforeRemoval(RaftGroupId ofApplication) {
+        note(ofApplication, true);
     }
 
-    /** Notes that a file group needs this server. Only {@link ApplicationGroups} acts on that. Never blocks. */
-    synchronized void onRecalled(RaftGroupId id, List<RaftPeer> voters) {
-        if (find(id) == null) {
-            recalled.put(id, voters);
+    /** See {@link GroupOwner#note}. Waits for the disk, and leaves a failure to the owner's next step. */
+    void note(RaftGroupId ofApplication, boolean isRemoved) {
+        var unused = Timeouts.completeAfter(
+                        STEP_TIMEOUT, owner.note(ofApplication, isRemoved).handle((done, failure) -> true), false)
+                .join();
+    }
+
+    /** Without a receiver, recalls have no effect, because only the application opens its files. */
+    void sendRecallsTo(BiConsumer<RaftGroupId, List<RaftPeer>> receiver) {
+        recalls = receiver;
+    }
+
+    @Override
+    public void onRecalled(RaftGroupId ofFiles, List<RaftPeer> voters) {
+        recalls.accept(ofFiles, voters);
+    }
+
+    /** Notes if the application has chosen to have no files for one of its groups. */
+    void setDeclined(RaftGroupId ofApplication, boolean isDeclined) {
+        if (isDeclined) {
+            declined.put(GroupBeside.idOf(ofApplication), ofApplication);
+        } else {
+            declined.values().remove(ofApplication);
         }
     }
 
-    /** Returns the file groups that were recalled since the last call. */
-    synchronized Map<RaftGroupId, List<RaftPeer>> takeRecalled() {
-        Map<RaftGroupId, List<RaftPeer>> taken = Map.copyOf(recalled);
-        recalled.clear();
-        return taken;
+    @Override
+    public boolean runs(RaftGroupId group) {
+        RaftServer.Division division = server.division(group);
+        return division != null
+                && division.getInfo().getCurrentRole() != null
+                && division.getInfo().isAlive();
     }
 
-    synchronized List<Path> storageRoots() {
-        return List.copyOf(reserved.values());
+    @Override
+    public boolean hasDeclined(RaftGroupId ofFiles) {
+        return declined.containsKey(ofFiles) && storesApplicationOf(ofFiles);
+    }
+
+    synchronized List<Path> storageRootsExcept(RaftGroupId id) {
+        return reserved.entrySet().stream()
+                .filter(root -> !root.getKey().equals(id))
+                .map(Map.Entry::getValue)
+                .toList();
     }
 
     boolean followsMembers() {
@@ -455,7 +542,7 @@ final class GroupTable {
 
     /** Closes all groups in parallel, and waits until the storage of each is closed. Idempotent. */
     void close() {
-        scheduler.close();
+        owner.close();
         resign();
         List<CompletableFuture<Void>> all;
         List<RaftGroupId> ids;

@@ -213,6 +213,9 @@ final class OwnedServer {
             }
             return;
         }
+        if (application != null) {
+            application.awaitDepartures();
+        }
         List<RaftServer.Division> awaited = closeInBackground();
         long deadlineNanos = System.nanoTime() + CLOSE_TIMEOUT.toNanos();
         while (!awaitClosed(CLOSE_POLL)) {

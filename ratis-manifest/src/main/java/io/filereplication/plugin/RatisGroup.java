@@ -72,13 +72,12 @@ final class RatisGroup implements MemberChange.Group {
     private final RaftMembership membership;
     private final LogIdentity histories;
     private final Writer writer;
-    private final boolean isBeside;
+    private final Optional<GroupBeside> beside;
     private final LocalFileReplication replication;
     private final Puller puller;
     private final Members voters;
     private final Members allMembers;
     private final MemberRequests requests;
-    private final @Nullable MemberReconciler reconciler;
     private final NodeId self;
     private final Exclusions exclusions = new Exclusions(this::send, MEMBER_TIMEOUT);
     /** Made for the first request, and reused while the leader stays. */
@@ -90,9 +89,7 @@ final class RatisGroup implements MemberChange.Group {
             GroupRaft raft,
             GroupFiles files,
             GroupStatus status,
-            MemberRequests requests,
-            @Nullable MemberReconciler reconciler) {
-        this.reconciler = reconciler;
+            MemberRequests requests) {
         this.context = context;
         this.node = context.node();
         this.admin = node.admin;
@@ -101,7 +98,7 @@ final class RatisGroup implements MemberChange.Group {
         this.membership = raft.members;
         this.histories = raft.histories();
         this.writer = raft.writer;
-        this.isBeside = raft.beside().isPresent();
+        this.beside = raft.beside();
         this.replication = files.replication;
         this.puller = files.puller;
         this.voters = status.voters;
@@ -117,7 +114,7 @@ final class RatisGroup implements MemberChange.Group {
 
     @Override
     public Optional<GroupMembers> followed() throws InterruptedException {
-        return reconciler == null ? Optional.empty() : reconciler.followed();
+        return beside.isEmpty() ? Optional.empty() : beside.get().followed();
     }
 
     @Override
@@ -135,7 +132,7 @@ final class RatisGroup implements MemberChange.Group {
         } catch (MemberChangeException e) {
             throw e;
         } catch (GroupMismatchException e) {
-            if (isBeside) {
+            if (beside.isPresent()) {
                 // The node adds the file group to its server soon after it has become a member of the application's
                 // group, and knows that the file group exists.
                 PeerDiscovery.invite(admin, group, joining);

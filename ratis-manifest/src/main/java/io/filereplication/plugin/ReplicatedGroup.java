@@ -342,7 +342,7 @@ public final class ReplicatedGroup {
      * @throws IllegalStateException unless the files are beside a group of the application
      */
     public void awaitRemoved(RaftPeerId server, Duration timeout) throws MemberChangeException, InterruptedException {
-        parts.reconciler().orElseThrow(this::notBeside).awaitRemoved(Objects.requireNonNull(server, "server"), timeout);
+        parts.beside().orElseThrow(this::notBeside).awaitRemoved(Objects.requireNonNull(server, "server"), timeout);
     }
 
     /**

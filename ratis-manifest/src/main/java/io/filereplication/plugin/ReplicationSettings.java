@@ -42,7 +42,8 @@ record ReplicationSettings(
         WriterSettings writer,
         int maxPuts,
         String site,
-        TrashLimits trash) {
+        TrashLimits trash,
+        Duration closeTimeout) {
     /** Enough for a change of one file, and twice what Ratis adds to a log entry. */
     private static final int MIN_ENTRY_LIMIT = 64 * 1024;
 
@@ -76,7 +77,8 @@ record ReplicationSettings(
                 readWriter(properties),
                 Put.limit(properties, log),
                 FileReplicationConfigKeys.site(properties, log),
-                new TrashLimits(duration(Trash.time(properties, log)), Trash.size(properties, log)));
+                new TrashLimits(duration(Trash.time(properties, log)), Trash.size(properties, log)),
+                duration(FileReplicationConfigKeys.closeTimeout(properties, log)));
     }
 
     private static PullOfGroup readPull(NodeId self, FetchConfig fetch, RaftProperties from, Consumer<String> log) {

@@ -136,8 +136,10 @@ final class ServerInspection {
         if (accepted != null) {
             return;
         }
+        fileGroups.server.onInitialized(server);
         for (RaftGroupId own : fileGroups.withFilesBeside()) {
-            fileGroups.beside(GroupBeside.idOf(own)).ifPresent(beside -> beside.checkInitialPeers(server));
+            // A rejected start must not count as one without peers.
+            fileGroups.note(own, false);
         }
         Findings findings = checkServer(server);
         boolean hasServerMistake = findings.hasMistake();

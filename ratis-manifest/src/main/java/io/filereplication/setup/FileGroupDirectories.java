@@ -2,15 +2,20 @@ package io.filereplication.setup;
 
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
+import io.filereplication.manifest.LogHistory;
 import io.filereplication.manifest.RaftDirectory;
+import java.io.File;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.OverlappingFileLockException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.stream.Stream;
@@ -20,6 +25,7 @@ import org.apache.ratis.proto.RaftProtos.RaftConfigurationProto;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.util.ProtoUtils;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -29,7 +35,37 @@ import org.slf4j.LoggerFactory;
  */
 public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
     private static final Logger LOG = LoggerFactory.getLogger(FileGroupDirectories.class);
+    /** Follows the name of a log or a storage root that belongs to an earlier group with the same id. */
+    public static final String EARLIER = "-earlier-";
+
     private static final int NAME_BASED = 3;
+    private static final String CONFIGURATION = "current/raft-meta.conf";
+    /** In the group's directory: this node has seen a member with committed entries, which may be gone later. */
+    private static final String ESTABLISHED = "established";
+
+    /**
+     * The id of the file group beside {@code ofApplication}. Stored directories have this name, so the function must
+     * never change.
+     */
+    public static RaftGroupId idBeside(RaftGroupId ofApplication) {
+        return RaftGroupId.valueOf(UUID.nameUUIDFromBytes(
+                ("files beside " + ofApplication.getUuid()).getBytes(StandardCharsets.US_ASCII)));
+    }
+
+    /** Returns true if Ratis has created the directory of any group with this id. */
+    public static boolean hasRun(RaftGroupId group, RaftProperties properties) {
+        return has("current", group, properties);
+    }
+
+    /** Returns true if Ratis has stored a configuration of any group with this id. */
+    public static boolean hasMembers(RaftGroupId group, RaftProperties properties) {
+        return has(CONFIGURATION, group, properties);
+    }
+
+    private static boolean has(String entry, RaftGroupId group, RaftProperties properties) {
+        return RaftDirectories.of(properties, group).stream()
+                .anyMatch(directory -> Files.exists(directory.resolve(entry)));
+    }
 
     /** Returns false if {@code id} is not a name-based UUID, like that of each file group beside another group. */
     public static boolean mayBeBeside(RaftGroupId id) {
@@ -90,6 +126,127 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
         return outdated;
     }
 
+    /**
+     * Renames the group's Raft directory if it has no log entry yet. Ratis would start such a group without members,
+     * and it could never elect a leader. The directory may have a vote, so it must not be deleted. Call this before the
+     * server is built.
+     */
+    public void hideIfEmpty() throws IOException {
+        for (Path directory : places()) {
+            if (Files.isDirectory(directory)
+                    && !Files.exists(directory.resolve(CONFIGURATION))
+                    && RaftDirectory.examine(directory, properties).isEmpty()) {
+                DurableFiles.LOCAL.move(directory, RaftDirectory.hidden(directory));
+            }
+        }
+    }
+
+    /**
+     * Reverts {@link #hideIfEmpty}. Versions after Ratis 3.3.0 store a group's bootstrap members, and reject other ones
+     * (RATIS-2661). So of Ratis's files, only the vote and the empty log stay.
+     */
+    public void unhide() throws IOException {
+        for (Path directory : places()) {
+            Path hidden = RaftDirectory.hidden(directory);
+            if (Files.isDirectory(hidden) && !Files.exists(directory)) {
+                for (File file : Objects.requireNonNullElse(
+                        hidden.resolve("current").toFile().listFiles(File::isFile), new File[0])) {
+                    if (!file.getName().matches("raft-meta|log_.*")) {
+                        Files.delete(file.toPath());
+                    }
+                }
+                DurableFiles.LOCAL.move(hidden, directory);
+            }
+        }
+    }
+
+    /** Creates a missing directory. Ratis chooses none of several disks, and on one, no log can be missing alone. */
+    public void createBeside(RaftGroupId group) throws IOException {
+        if (places().stream().noneMatch(Files::exists)) {
+            List<Path> others = RaftDirectories.of(properties, group);
+            Path other = others.stream().filter(Files::exists).findFirst().orElse(others.get(0));
+            Files.createDirectory(other.resolveSibling(id.getUuid().toString()));
+        }
+    }
+
+    public void markEstablished() throws IOException {
+        for (Path directory : places()) {
+            if (Files.exists(directory)) {
+                DurableFiles.LOCAL.create(directory.resolve(ESTABLISHED));
+            }
+        }
+    }
+
+    /** Returns true if a directory without a log has the mark of {@link #markEstablished}. */
+    public boolean hasSeenEstablished() {
+        return places().stream()
+                .anyMatch(directory ->
+                        Files.exists(RaftDirectory.hidden(directory).resolve(ESTABLISHED)));
+    }
+
+    /** Returns true if the server may have joined a running application. */
+    public boolean hasJoined() {
+        return places().stream().map(FileGroupDirectories::joinedMarker).anyMatch(Files::exists);
+    }
+
+    public void setJoined(boolean hasJoined) throws IOException {
+        if (hasJoined && !hasJoined()) {
+            Path marker = joinedMarker(places().get(0));
+            Files.createDirectories(marker.toAbsolutePath().getParent());
+            DurableFiles.LOCAL.create(marker);
+        } else if (!hasJoined) {
+            for (Path directory : places()) {
+                Files.deleteIfExists(joinedMarker(directory));
+            }
+        }
+    }
+
+    private static Path joinedMarker(Path directory) {
+        return directory.resolveSibling(directory.getFileName() + ".joined");
+    }
+
+    /** Returns true if the group has a directory that is not hidden, even if it is set aside. */
+    public boolean hasLogDirectory() {
+        return isSetAside() || places().stream().anyMatch(Files::exists);
+    }
+
+    /** The history of the log that is set aside. Null if there is none, or if no entry has begun one. */
+    public @Nullable UUID historyInLog() throws IOException {
+        for (Path directory : places()) {
+            Path aside = RaftDirectory.removed(directory);
+            if (Files.isDirectory(aside)) {
+                return LogHistory.inDirectory(aside, properties);
+            }
+        }
+        return null;
+    }
+
+    /** Gives the closed group's directories a name that neither a release nor a deletion uses. Returns the new ones. */
+    public List<Path> keepAsEarlier(@Nullable UUID history) throws IOException {
+        setAside();
+        List<Path> moved = new ArrayList<>();
+        for (Path directory : places()) {
+            for (Path old : List.of(RaftDirectory.hidden(directory), RaftDirectory.removed(directory))) {
+                if (Files.exists(old)) {
+                    Path earlier = earlierName(directory, history);
+                    DurableFiles.LOCAL.move(old, earlier);
+                    moved.add(earlier);
+                }
+            }
+        }
+        return moved;
+    }
+
+    /** A free name beside {@code directory} for its content from an earlier group. */
+    public static Path earlierName(Path directory, @Nullable UUID history) {
+        String name = directory.getFileName() + EARLIER + Objects.toString(history, "unknown");
+        Path earlier = directory.resolveSibling(name);
+        for (int copy = 2; Files.exists(earlier); copy++) {
+            earlier = directory.resolveSibling(name + "-" + copy);
+        }
+        return earlier;
+    }
+
     /** Returns true if the group has committed entries here, even if they are set aside. */
     public boolean hasLog() {
         return configurationFile().isPresent();
@@ -113,7 +270,7 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
     private Optional<Path> configurationFile() {
         return places().stream()
                 .flatMap(directory -> Stream.of(directory, RaftDirectory.removed(directory), directory))
-                .map(directory -> directory.resolve("current/raft-meta.conf"))
+                .map(directory -> directory.resolve(CONFIGURATION))
                 .filter(Files::exists)
                 .findFirst();
     }
@@ -136,16 +293,25 @@ public record FileGroupDirectories(RaftGroupId id, RaftProperties properties) {
                 .resolveSibling(name);
     }
 
-    /** Deletes the log and the markers of a closed group. A crash leaves no partial log that could return. */
-    public void delete() throws IOException {
+    /** Deletes the log of a closed group. A crash leaves no partial log that could return. */
+    public void deleteLog() throws IOException {
         setAside();
         for (Path directory : places()) {
             if (Files.exists(RaftDirectory.removed(directory))) {
                 var unused = retire(RaftDirectory.removed(directory));
             }
         }
+        delete(".{removed-*,without-log}");
+    }
+
+    /** Deletes all that is left after {@link #deleteLog}. */
+    public void deleteMarkers() throws IOException {
+        delete(".*");
+    }
+
+    private void delete(String suffixGlob) throws IOException {
         for (Path storage : RaftDirectories.of(properties)) {
-            for (Path entry : RaftDirectory.list(storage, id.getUuid() + ".*")) {
+            for (Path entry : RaftDirectory.list(storage, id.getUuid() + suffixGlob)) {
                 Trees.delete(entry);
                 DurableFiles.LOCAL.sync(storage);
             }

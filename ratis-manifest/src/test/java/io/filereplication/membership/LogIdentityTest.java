@@ -37,6 +37,7 @@ final class LogIdentityTest {
     private List<RaftPeer> members = List.of(peer("n1"), peer("n2"));
     private List<Commit> commits = List.of();
     private @Nullable UUID ownHistory = OURS;
+    private @Nullable UUID expectedHistory;
     private @Nullable Supplier<Collection<RaftPeer>> queriedPeers;
     private final LogIdentity logIdentity = newLogIdentity(false);
 
@@ -47,6 +48,11 @@ final class LogIdentityTest {
                     @Override
                     public @Nullable UUID history() {
                         return ownHistory;
+                    }
+
+                    @Override
+                    public boolean accepts(MemberLog peer) {
+                        return expectedHistory == null || !peer.hasOther(expectedHistory.toString());
                     }
 
                     @Override
@@ -111,6 +117,19 @@ final class LogIdentityTest {
         assertThat(receiveRpc()).isCompletedWithValue(Optional.empty());
         assertThat(requests).isEmpty();
         assertThat(logIdentity.problems()).isEmpty();
+    }
+
+    @Test
+    void aLogWithoutAHistoryAcceptsOnlyTheExpectedOneAndQueriesARejectedSenderAgain() {
+        ownHistory = null;
+        expectedHistory = OURS;
+        CompletableFuture<Optional<String>> ofEarlierGroup = receiveRpc();
+        respond(history(THEIRS));
+        CompletableFuture<Optional<String>> ofPresentGroup = receiveRpc();
+        respond(history(OURS));
+
+        assertThat(ofEarlierGroup).isCompletedWithValueMatching(Optional::isPresent);
+        assertThat(ofPresentGroup).isCompletedWithValue(Optional.empty());
     }
 
     @Test

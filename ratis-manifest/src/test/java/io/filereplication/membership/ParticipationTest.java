@@ -112,6 +112,7 @@ final class ParticipationTest {
                         manifest,
                         () -> isCurrent,
                         () -> isEstablished,
+                        (peer, isEmpty) -> true,
                         () -> {},
                         time,
                         log),

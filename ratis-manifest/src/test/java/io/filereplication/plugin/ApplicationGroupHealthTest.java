@@ -180,10 +180,10 @@ class ApplicationGroupHealthTest {
         assertThat(log.toString(UTF_8)).doesNotContain(CLOSED);
     }
 
-    private Optional<Problem> checkNow(EmbeddedMember member) throws InterruptedException {
-        var health = new ApplicationGroupHealth(servers.get(member).group(id).parts().context, id, peer -> peer);
-        health.check();
-        return health.problem();
+    private Optional<Problem> checkNow(EmbeddedMember member) {
+        HostedGroup group = servers.get(member).group(id).parts().beside().orElseThrow().hosted;
+        assertThat(group.owner().wantedMembers(group)).as("a new survey").succeedsWithin(TIMEOUT);
+        return group.owner().summary(id).applicationProblem();
     }
 
     /** Each stop takes a snapshot, and each start closes a segment of the log, which Ratis can then purge. */

@@ -11,9 +11,11 @@ import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
 import io.filereplication.FileEvents;
 import io.filereplication.FilePath;
+import io.filereplication.FileReplication;
 import io.filereplication.NodeId;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.LogEntries;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.plugin.MemberChangeException.Kind;
 import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
@@ -26,7 +28,9 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.Message;
@@ -36,11 +40,14 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The files of a group that has left a server. {@code GroupCampaignIT} searches for further cases. */
 @Timeout(600)
@@ -297,29 +304,174 @@ class DepartureTest {
 
     @Test
     @Tag("slow")
-    void aDeletedGroupThatIsAddedOnAnotherServerDestroysNoOldFile() throws Exception {
+    void aGroupWithAReusedIdGetsNoEarlierFileAndLosesNoneOfItsOwn() throws Exception {
         Host old = new Host().start();
         Host other = new Host().start();
         old.add(id, old);
         old.put(id, "old");
         old.remove(id);
         old.awaitSetAside();
-
         other.add(id, other);
         other.put(id, "new");
-        old.add(id);
-        setVoters(List.of(other), other, old);
-        other.awaitProblem("has a group of its own");
-        old.awaitProblem("has a group of its own");
 
-        other.awaitFile(id, "new");
+        move(other, old);
+        other.server.deleteFiles(id, TIMEOUT);
+
+        old.awaitFile(id, "new");
+        assertThat(old.home().resolve("files").toFile().list()).containsOnly(FilePath.RESERVED_SEGMENT, "new");
+        old.awaitProblem("files of an earlier group");
         old.remove(id);
-        other.remove(id);
-        hosts.forEach(Host::awaitSetAside);
-        old.add(id, old);
-        old.awaitFile(id, "old");
-        assertThat(old.member.data().resolve("groups/" + id.getUuid() + "/files/old"))
-                .hasContent("old");
+        old.server.deleteFiles(id, TIMEOUT);
+        assertThat(RaftDirectory.list(old.home(), "*"))
+                .singleElement()
+                .satisfies(earlier -> assertThat(earlier.resolve("old")).hasContent("old"));
+        assertThat(RaftDirectory.list(old.member.raft(), "*"))
+                .singleElement()
+                .asString()
+                .contains("-earlier-");
+    }
+
+    @Test
+    @Tag("slow")
+    void aGroupThatIsAddedOnAFormerMemberBeginsWithoutFiles() throws Exception {
+        Host former = new Host().start();
+        Host last = new Host().start();
+        former.add(id, former);
+        former.put(id, "old");
+        move(former, last);
+        former.awaitSetAside();
+        last.remove(id);
+
+        former.add(id, former);
+
+        former.put(id, "new");
+        assertThat(former.server.files(id).get(FilePath.of("old"))).isNull();
+    }
+
+    @ParameterizedTest(name = "after a restart: {0}")
+    @ValueSource(booleans = {false, true})
+    void aGroupWhoseDirectoriesWereDeletedAsInRelease6BeginsEmpty(boolean restarts) throws Exception {
+        Host host = new Host().start();
+        host.add(id, host);
+        host.put(id, "old");
+        host.remove(id);
+        host.awaitSetAside();
+        if (restarts) {
+            host.server.close();
+            host.start();
+        }
+        Trees.delete(host.home());
+
+        host.add(id, host);
+
+        FileReplication files = host.server.files(id);
+        files.put(FilePath.of("new"), Files.writeString(directory.resolve("source"), "new"), Attributes.NONE);
+        assertThat(files.get(FilePath.of("old"))).isNull();
+        assertThat(host.server.group(id).members().here().problems()).noneMatch(each -> each.contains("earlier"));
+        assertThat(RaftDirectory.list(host.member.raft(), "*-earlier-*"))
+                .as("the root may only be on a volume that is not mounted")
+                .hasSize(1);
+    }
+
+    @Test
+    @Tag("slow")
+    void aServerThatIsClosedRightAfterAMoveHandsItsFilesOverAndKeepsTheProof() throws Exception {
+        Host from = new Host(TimeDuration.valueOf(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).start();
+        Host to = new Host().start();
+        from.add(id, from);
+        from.put(id, "a");
+        move(from, to);
+
+        from.server.close();
+
+        to.awaitFile(id, "a");
+        to.put(id, "b");
+        to.server.close();
+        from.start().server.deleteFiles(id, Duration.ZERO);
+        assertThat(from.home()).doesNotExist();
+    }
+
+    @Test
+    @Tag("slow")
+    void aCloseThatGivesUpLogsTheGroupAndDeletesNothing() throws Exception {
+        Host from = new Host();
+        from.builder.followMembers(false);
+        Host to = new Host().start();
+        from.start().add(id, from);
+        from.put(id, "a");
+        move(from, to);
+
+        assertThat(GroupRemovalTest.logOf(from.server::close))
+                .containsPattern("ERROR.*" + id + ".*Start this server again.*close.timeout");
+
+        from.builder.followMembers(true);
+        from.start();
+        to.awaitFile(id, "a");
+    }
+
+    @Test
+    @Tag("slow")
+    void aForcedDeletionIgnoresOnlyTheSilentServers() throws Exception {
+        Host first = new Host().start();
+        Host second = new Host().start();
+        Host lost = new Host().start();
+        for (Host host : hosts) {
+            host.add(id, first, second, lost);
+        }
+        first.put(id, "a");
+        lost.server.close();
+        assertThatThrownBy(() -> first.server.forceDeleteFiles(id, TIMEOUT)).hasMessageContaining("still has " + id);
+        first.remove(id);
+        assertThatThrownBy(() -> first.server.forceDeleteFiles(id, Duration.ZERO))
+                .hasMessageContaining("still on n2");
+        second.remove(id);
+        first.assertDeletionIsRejected(Kind.TIMED_OUT, "forceDeleteFiles");
+
+        first.server.forceDeleteFiles(id, TIMEOUT);
+
+        assertThat(first.home()).doesNotExist();
+        assertThat(first.member.raft()).isEmptyDirectory();
+    }
+
+    @Test
+    void anExcludedGroupGetsNoFilesButOneThatHasFilesKeepsThem() throws Exception {
+        Host host = new Host().start();
+        host.add(id, host);
+        host.put(id, "a");
+        host.server.close();
+        host.builder.chooseGroups(any -> false);
+        RaftGroupId excluded = RaftGroupId.randomId();
+
+        host.start().add(excluded, host);
+
+        host.awaitFile(id, "a");
+        assertThat(host.server.asRaftServer().getGroupIds()).containsExactlyInAnyOrder(id, excluded);
+        assertThatIllegalArgumentException()
+                .isThrownBy(() -> host.server.files(excluded))
+                .withMessageContaining("chooseGroups");
+        host.remove(excluded);
+        host.server.deleteFiles(excluded, Duration.ZERO);
+        assertThat(RaftDirectory.list(
+                        host.member.raft(), GroupBeside.idOf(excluded).getUuid() + "*"))
+                .isEmpty();
+    }
+
+    @Test
+    @Tag("slow")
+    void theStatusNamesAMemberThatHasExcludedTheGroup() throws Exception {
+        Host with = new Host().start();
+        Host without = new Host();
+        without.builder.chooseGroups(any -> false);
+        with.add(id, with);
+        with.put(id, "a");
+
+        without.start().add(id);
+        setVoters(List.of(with), with, without);
+
+        with.awaitProblem("chooseGroups excludes that group on n2");
+        without.server.close();
+        without.builder.chooseGroups(any -> true);
+        without.start().awaitFile(id, "a");
     }
 
     @Test
@@ -416,9 +568,16 @@ class DepartureTest {
         final FileReplicationServer.Builder builder;
         FileReplicationServer server;
 
+        /** Several tests close a server whose files cannot move. */
         Host() throws IOException {
+            this(TimeDuration.ONE_SECOND);
+        }
+
+        Host(TimeDuration closeTimeout) throws IOException {
             member = EmbeddedMember.of("n" + (hosts.size() + 1), directory);
-            builder = member.builder();
+            RaftProperties properties = member.properties();
+            FileReplicationConfigKeys.setCloseTimeout(properties, closeTimeout);
+            builder = member.builder().setProperties(properties);
             hosts.add(this);
         }
 
@@ -433,6 +592,10 @@ class DepartureTest {
             server.close();
             Trees.delete(member.raft().resolve(id.getUuid().toString()));
             Files.delete(log(".members"));
+        }
+
+        Path home() {
+            return member.data().resolve("groups/" + id.getUuid());
         }
 
         Path log(String suffix) {

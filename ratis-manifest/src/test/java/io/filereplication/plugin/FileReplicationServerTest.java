@@ -198,9 +198,9 @@ class FileReplicationServerTest {
         add(next, group);
         awaitEntry(next, id, "a");
 
-        // Faster than the poll, and as a server that is no longer a member of the application's group.
+        // Faster than the poll.
         removeAndDelete(next, id);
-        add(next, RaftGroup.valueOf(id));
+        add(next, group);
         put(next, id, "b");
         awaitEntry(next, id, "a");
         assertThat(requested).containsExactly(id, id, id);

@@ -351,10 +351,10 @@ class FollowingClusterTest {
         assertThat(n1.server.plugin().prometheusMetrics()).containsPattern("members_differ\\{.*} 1");
         assertThatThrownBy(() -> n1.group().awaitRemoved(n1.peer.getId(), Duration.ZERO))
                 .hasMessageContaining("n1 must keep running");
-        // The server remembers its first start, although it has peers now.
+        // The server remembers the files, although it has peers now.
         n2.stop();
         n2.start(n2.peer);
-        n2.awaitProblem(Code.AWAITING_GROUP, "first started without peers");
+        n2.awaitProblem(Code.AWAITING_GROUP, "until this node is added");
         assertThat(n2.group().fullyCaughtUp()).isFalse();
 
         n1.group().changeMembers().add(n2.peer, TIMEOUT);

@@ -113,7 +113,7 @@ class GroupRemovalTest {
                 .build();
     }
 
-    private static String logOf(CheckedRunnable<Exception> action) throws Exception {
+    static String logOf(CheckedRunnable<Exception> action) throws Exception {
         PrintStream before = System.err;
         ByteArrayOutputStream log = new ByteArrayOutputStream();
         System.setErr(new PrintStream(log, true, UTF_8));
@@ -193,7 +193,7 @@ class GroupRemovalTest {
         assertThat(starting).succeedsWithin(TIMEOUT);
 
         removeAndDelete(server, id);
-        // The only worker of this scheduler polls for removed groups every second.
+        // The owner looks for removed groups every second.
         table.scheduler.executeAfter(Duration.ofSeconds(2), () -> polled.complete(null));
         assertThat(delayedStart).succeedsWithin(TIMEOUT);
 

@@ -1,4 +1,4 @@
-package io.filereplication.plugin;
+package io.filereplication.beside;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -9,8 +9,8 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.junit.jupiter.api.Test;
 
-/** The order of the steps and the reported difference. {@link FollowingClusterTest} has real servers. */
-class MemberReconcilerTest {
+/** The order of the steps and the reported difference. {@code FollowingClusterTest} has real servers. */
+class FollowingTest {
     /** Each letter is the id of a member. */
     private static GroupMembers members(String voters, String listeners) {
         return new GroupMembers(peers(voters), peers(listeners));
@@ -24,7 +24,7 @@ class MemberReconcilerTest {
     }
 
     private static List<RaftPeer> planOfA(GroupMembers wanted, GroupMembers present) {
-        return MemberReconciler.plan(wanted, present, RaftPeerId.valueOf("a"));
+        return Following.plan(new Step.Change(wanted, present), RaftPeerId.valueOf("a"));
     }
 
     @Test
@@ -39,13 +39,14 @@ class MemberReconcilerTest {
 
     @Test
     void theDifferenceNamesWhoMustStayAndWhoIsMissing() {
-        assertThat(MemberReconciler.difference(members("bcd", ""), members("ab", "cl"), "Wait")
+        assertThat(new Following.Difference(members("bcd", ""), members("ab", "cl"))
+                        .problem("Wait")
                         .orElseThrow()
                         .facts())
                 .isEqualTo(Map.of("keep", "a,l", "missing", "c,d"));
-        assertThat(MemberReconciler.difference(members("ab", "l"), members("ba", "l"), "Wait"))
+        assertThat(new Following.Difference(members("ab", "l"), members("ba", "l")).problem("Wait"))
                 .isEmpty();
-        assertThat(MemberReconciler.difference(members("", ""), members("ab", ""), "Wait"))
+        assertThat(new Following.Difference(members("", ""), members("ab", "")).problem("Wait"))
                 .isEmpty();
     }
 }

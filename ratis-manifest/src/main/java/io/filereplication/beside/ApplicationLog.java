@@ -1,0 +1,139 @@
+package io.filereplication.beside;
+
+import io.filereplication.ids.RaftIds;
+import io.filereplication.membership.GroupMembers;
+import io.filereplication.workaround.ConfigurationHistory;
+import io.filereplication.workaround.InitialPeers;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.function.UnaryOperator;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftConfiguration;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.raftlog.RaftLog;
+
+/**
+ * The configurations of an application's group, as this server's log has them.
+ *
+ * @param isNew true if the group had no Raft directory when it was added to this process
+ * @param initial the members with which the application has added the group; none if this server joins, or had stored
+ *     members then
+ * @param configurations the oldest first. Those before a snapshot are missing
+ * @param isCaughtUp true if this server is a current member, and has all entries that are known to be committed
+ */
+public record ApplicationLog(
+        boolean isNew, GroupMembers initial, List<Configuration> configurations, boolean isCaughtUp) {
+
+    /** {@code servers} are the voters and listeners, including the old ones during a change. */
+    public record Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers) {
+        boolean has(RaftPeerId server) {
+            return servers.stream().anyMatch(peer -> peer.getId().equals(server));
+        }
+    }
+
+    /**
+     * Reads only memory, and works after the group is closed.
+     *
+     * @param hadMembers true if Ratis had stored a configuration when the group was added
+     * @param where returns a peer with the addresses that this node uses for it
+     */
+    public static ApplicationLog of(
+            RaftServer.Division division, boolean isNew, boolean hadMembers, UnaryOperator<RaftPeer> where) {
+        RaftConfiguration newest = division.getRaftConf();
+        Map<Long, Configuration> byIndex = new TreeMap<>();
+        for (RaftConfiguration each : ConfigurationHistory.of(division)) {
+            byIndex.put(each.getLogEntryIndex(), configurationOf(each, where));
+        }
+        byIndex.put(newest.getLogEntryIndex(), configurationOf(newest, where));
+        byIndex.remove(RaftLog.INVALID_LOG_INDEX);
+        List<RaftPeer> initial = List.of();
+        if (!hadMembers) {
+            initial = newest.getLogEntryIndex() < 0 ? GroupMembers.of(newest).all() : InitialPeers.of(division);
+        }
+        Map<Boolean, List<RaftPeer>> byRole =
+                initial.stream().map(where).collect(Collectors.partitioningBy(RaftIds::isListener));
+        return new ApplicationLog(
+                isNew,
+                new GroupMembers(byRole.getOrDefault(false, List.of()), byRole.getOrDefault(true, List.of())),
+                List.copyOf(byIndex.values()),
+                isCaughtUp(division, newest));
+    }
+
+    private static Configuration configurationOf(RaftConfiguration configuration, UnaryOperator<RaftPeer> where) {
+        return new Configuration(
+                configuration.getLogEntryIndex(),
+                List.copyOf(configuration.getCurrentPeers()),
+                Stream.of(RaftPeerRole.FOLLOWER, RaftPeerRole.LISTENER)
+                        .flatMap(role -> configuration.getAllPeers(role).stream())
+                        .map(where)
+                        .toList());
+    }
+
+    /** A server that joins again replays the configurations of its earlier membership, which look current. */
+    private static boolean isCaughtUp(RaftServer.Division division, RaftConfiguration newest) {
+        return division.getInfo().isAlive()
+                && Replica.isCurrent(division, newest)
+                && division.getCommitInfos().stream()
+                        .allMatch(member ->
+                                member.getCommitIndex() < division.getRaftLog().getNextIndex());
+    }
+
+    /** The first voters of the group. Empty if this server does not have the beginning of the log. */
+    List<RaftPeer> firstVoters() {
+        return configurations.isEmpty() || configurations.get(0).index() != 0
+                ? List.of()
+                : configurations.get(0).voters();
+    }
+
+    /** The voters of the newest configuration in the log. */
+    List<RaftPeer> lastVoters() {
+        return configurations.isEmpty()
+                ? List.of()
+                : configurations.get(configurations.size() - 1).voters();
+    }
+
+    /** The servers that were members together with {@code self} since {@code index}, and the newest members. */
+    List<RaftPeer> fellowsOf(RaftPeerId self, long index) {
+        List<RaftPeer> fellows = new ArrayList<>(configurations.isEmpty() ? initial.all() : List.of());
+        for (int i = 0; i < configurations.size(); i++) {
+            Configuration each = configurations.get(i);
+            if (i == configurations.size() - 1 || (each.index() >= index && each.has(self))) {
+                fellows.addAll(each.servers());
+            }
+        }
+        return fellows;
+    }
+
+    /** Returns true if {@code self} has been a member since the group began. */
+    boolean hasAlwaysHad(RaftPeerId self) {
+        return !firstVoters().isEmpty() && configurations.stream().allMatch(each -> each.has(self));
+    }
+
+    /** Returns true if {@code self} was a member, was removed, and was added again. */
+    boolean hasAddedAgain(RaftPeerId self) {
+        return configurations.stream()
+                .dropWhile(each -> !each.has(self))
+                .dropWhile(each -> each.has(self))
+                .anyMatch(each -> each.has(self));
+    }
+
+    /**
+     * Returns false if this log may end before the change that makes {@code self} a member.
+     *
+     * @param formerFounders the first voters of the group that this server had before, if it was among them
+     */
+    boolean showsAdditionOf(RaftPeerId self, Set<RaftPeerId> formerFounders) {
+        boolean mayBeEarlier = !isCaughtUp
+                && initial.voters().isEmpty()
+                && hasAlwaysHad(self)
+                && (isNew || formerFounders.equals(Trail.ids(firstVoters())));
+        return !mayBeEarlier && configurations.stream().anyMatch(each -> each.has(self));
+    }
+}

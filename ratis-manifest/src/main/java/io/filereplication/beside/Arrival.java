@@ -1,0 +1,477 @@
+package io.filereplication.beside;
+
+import io.filereplication.membership.GroupMembers;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Decides how the file group starts on a server: with the log that is here, empty beside other members, or by a
+ * bootstrap. The server first needs the history of the application's group, which it gets in one of these ways:
+ *
+ * <ol>
+ *   <li>Its own record is about this group, because the group has kept its log here, or lists this server twice.
+ *   <li>A member of the group knows the history, or else a former member does.
+ *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then return.
+ *   <li>Nobody has files, so the voters bootstrap a new history. A silent voter may have the only log, so a bootstrap
+ *       awaits it without a timeout. A server that has joined needs the replies of all former members too.
+ * </ol>
+ *
+ * <p>A log of another history is moved away, and never deleted.
+ */
+final class Arrival {
+    private static final String CALL_ADD = "Unless the files follow that group, call changeMembers().add there";
+    /** After a recovery, members without a log may still expect the former history. */
+    private static final Comparator<Referral> BY_AUTHORITY = Comparator.comparing(
+                    (Referral reply) -> reply.source() == Referral.Source.RECORD)
+            .thenComparing(reply -> reply.files() != null && reply.files().isCommitted())
+            .thenComparing(Referral::servesFiles)
+            .thenComparing(Referral::hasLog);
+
+    private final Facts facts;
+    private final RaftPeerId self;
+    private final GroupRecord record;
+    private final GroupMembers members;
+    private final Survey fellows;
+
+    private Arrival(Facts facts) {
+        this.facts = facts;
+        this.self = facts.self();
+        this.record = facts.record();
+        this.members = facts.ownMembers();
+        this.fellows = facts.fellows();
+    }
+
+    /** The step of a server that has opened the parts, but lacks the file group. */
+    static Step next(Facts facts) {
+        GroupRecord record = facts.record();
+        LocalGroup.Stored stored = facts.local().stored();
+        if (Replica.STARTING.equals(facts.local().application())) {
+            // One thread of Ratis starts all groups, and the application's start may read the status of the files.
+            return new Step.Wait(Step.Pace.NEVER, "until that group has started");
+        }
+        if (record.ownsFiles() && stored == LocalGroup.Stored.LOG) {
+            return new Step.Start(List.of(), false);
+        }
+        if (facts.survey() != null) {
+            Arrival arrival = new Arrival(facts);
+            return arrival.identify().orElseGet(arrival::withoutNews);
+        }
+        return new Step.Wait(Step.Pace.URGENTLY);
+    }
+
+    /** Returns true if this server has stored that it bootstraps, but the members may have changed since. */
+    static boolean hasAbandonedBootstrap(Facts facts) {
+        return facts.survey() == null
+                && facts.record().ownsFiles()
+                && facts.record().history() == null
+                && facts.local().stored() == LocalGroup.Stored.NOTHING;
+    }
+
+    /** The step that gives a server without a log of its group the history that other servers know. Needs a survey. */
+    static Optional<Step> identify(Facts facts) {
+        boolean isKnown = facts.record().ownsFiles() && facts.local().stored() == LocalGroup.Stored.LOG;
+        return isKnown ? Optional.empty() : new Arrival(facts).identify();
+    }
+
+    /** The step of a server that serves the file group, but has no committed entry yet. */
+    static Step beforeFirstCommit(Facts facts, Replica files) {
+        Optional<Step> news = facts.survey() == null ? Optional.empty() : new Arrival(facts).identify();
+        if (news.isPresent()) {
+            return news.get();
+        }
+        Step.Pace pace = facts.isLeaving() ? Step.Pace.SOON : Step.Pace.ROUTINELY;
+        if (files.members().voters().isEmpty()) {
+            return new Step.Wait(
+                    pace,
+                    "until this node is added. Keep that group's former members running. Unless the files follow that"
+                            + " group, call plugin.group(id).changeMembers().add(peer, timeout) on a member that has"
+                            + " them");
+        }
+        return new Step.Wait(
+                pace,
+                facts.local().isPaused()
+                        ? "for the log of their leader. If the members that have them are down, start those. If a"
+                                + " majority has lost them, recover a member that has them"
+                        : null);
+    }
+
+    // The history of the group.
+
+    private Optional<Step> identify() {
+        if (record.origin().isUnchecked()
+                && record.history() == null
+                && facts.local().stored() == LocalGroup.Stored.LOG) {
+            return Optional.empty(); // No witness can tell if this log has the votes of the group's bootstrap.
+        }
+        return historyAt(Referral::runsApplication)
+                .or(this::historyAtFormerMembers)
+                .filter(found -> !record.ownsFiles() || !found.equals(record.history()))
+                .map(this::confirm);
+    }
+
+    private Optional<UUID> historyAt(Predicate<Referral> isWitness) {
+        return fellows.stream()
+                .filter(reply -> isWitness.test(reply) && reply.history() != null && !isGone(reply.history()))
+                .max(BY_AUTHORITY)
+                .map(Referral::history);
+    }
+
+    /**
+     * A founder that the application has not reached yet still has its record of an earlier group. So only servers that
+     * have left count, and only if no founder is left that would know of any files itself.
+     */
+    private Optional<UUID> historyAtFormerMembers() {
+        boolean isKnown = record.ownsFiles() && record.history() != null;
+        if (isKnown
+                || record.origin().isUnchecked()
+                || isFounder()
+                || founderAmongVoters().isPresent()) {
+            return Optional.empty();
+        }
+        List<Referral> former = fellows.replies().entrySet().stream()
+                .filter(reply -> !members.all().contains(reply.getKey()) && refersBack(reply.getKey()))
+                .map(Map.Entry::getValue)
+                .toList();
+        return historyAt(former::contains);
+    }
+
+    /** A former member may have had a later group with this id since. */
+    private boolean refersBack(RaftPeer server) {
+        return fellows.reachedFrom(List.of(server.getId()), Set.of()).contains(self);
+    }
+
+    /** Returns true if every server has replied that it has no log of this history. */
+    private boolean isGone(@Nullable UUID history) {
+        boolean isHere = facts.local().stored() == LocalGroup.Stored.LOG && Objects.equals(history, record.history());
+        return !isHere
+                && fellows.silent().isEmpty()
+                && fellows.stream()
+                        .filter(reply -> reply.hasLog() || reply.servesFiles())
+                        .map(reply -> reply.record().history())
+                        .noneMatch(other -> other == null || other.equals(history));
+    }
+
+    private Step confirm(@Nullable UUID found) {
+        boolean hasRemains = record.history() != null || facts.local().stored() != LocalGroup.Stored.NOTHING;
+        boolean isSame = found != null && found.equals(record.history());
+        return hasRemains && !isSame && !record.ownsFiles()
+                ? new Step.Retire()
+                : new Step.Store(record.confirmed(found));
+    }
+
+    /** The step if no other server has changed this server's view of the history. */
+    private Step withoutNews() {
+        if (record.origin().isUnchecked()) {
+            return record.origin().returns() ? countReturns() : waitFor(untilMember());
+        }
+        if (!record.ownsFiles() || record.history() == null) {
+            return withoutHistory();
+        }
+        if (!isGone(record.history())) {
+            return join(reply -> reply.history() == null
+                    ? hasUnnamedFiles(reply)
+                    : reply.history().equals(record.history()));
+        }
+        if (record.origin().returns()) {
+            return new Step.Retire(); // deleteFiles has deleted the logs
+        }
+        return facts.local().stored() == LocalGroup.Stored.NOTHING
+                ? new Step.Store(record.withoutFiles())
+                : join(reply -> false);
+    }
+
+    /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
+    private Step countReturns() {
+        Set<RaftPeerId> founders = record.origin().founders();
+        int agreeing = founders.contains(self) ? 1 : 0;
+        List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
+        for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
+            Referral reply = each.getValue();
+            GroupRecord.Origin origin = reply.record().origin();
+            boolean agrees = reply.source() == Referral.Source.MEMBERS
+                    ? reply.runsApplication() && reply.hasLog()
+                    : origin.returns()
+                            && (reply.runsApplication() || origin.founders().equals(founders));
+            if (agrees && founders.contains(each.getKey().getId())) {
+                agreeing++;
+            } else if (reply.record().trail().endsWith(founders)
+                    && (!reply.runsApplication() || origin.isUnchecked())) {
+                undecided.add(each.getKey());
+            }
+        }
+        undecided.removeIf(server -> !founders.contains(server.getId()));
+        if (2 * agreeing > founders.size()) {
+            return new Step.Store(record.with(record.origin().checked()));
+        }
+        return 2 * (agreeing + undecided.size()) > founders.size()
+                ? waitFor("until " + Survey.names(undecided) + " can confirm that they return: add that group there")
+                : new Step.Store(record.withoutReturn());
+    }
+
+    // Joining a file group that exists.
+
+    /** Starts without a log, beside the servers whose replies match. */
+    private Step join(Predicate<Referral> isOfGroup) {
+        List<GroupMembers> known = fellows.stream()
+                .filter(isOfGroup)
+                .flatMap(reply -> Stream.ofNullable(reply.files()))
+                .map(Referral.View::members)
+                .filter(each -> !each.voters().isEmpty())
+                .toList();
+        for (GroupMembers each : known) {
+            // Ratis closes a group without members if its leader pauses between a heartbeat and the first entry.
+            if (each.find(self) != null) {
+                return start(each.all(), true);
+            }
+        }
+        if (isMember() && (!known.isEmpty() || facts.requests().contains(Facts.Request.INVITATION))) {
+            return awaitAddition();
+        }
+        return waitFor(
+                isMember()
+                        ? "for a voter that has them: start it, even if it is among that group's former members. "
+                                + CALL_ADD + " if this node is new"
+                        : untilMember());
+    }
+
+    private Step awaitAddition() {
+        // Ratis takes the role of a listener from this list.
+        return start(
+                members.listeners().stream()
+                        .filter(peer -> peer.getId().equals(self))
+                        .toList(),
+                true);
+    }
+
+    /** The record is stored first, so that other servers see the intent before this one checks the members again. */
+    private Step start(List<RaftPeer> initial, boolean isEstablished) {
+        return record.ownsFiles() ? new Step.Start(initial, isEstablished) : confirm(null);
+    }
+
+    // Bootstrapping.
+
+    private Step withoutHistory() {
+        boolean hasSeenFiles = record.ownsFiles() && facts.local().stored() == LocalGroup.Stored.MARKER;
+        if (hasSeenFiles || fellows.stream().anyMatch(Arrival::hasUnnamedFiles)) {
+            return joinUnnamed();
+        }
+        if (!isMember()) {
+            // A file group that began with this server may need its vote, whatever the application has done since.
+            return bootstrapsOf(fellows.stream()
+                            .filter(reply -> !reply.record().origin().isUnchecked()))
+                    .filter(initial ->
+                            initial.find(self) != null && fellows.silent().isEmpty())
+                    .findFirst()
+                    .map(initial -> start(initial.all(), false))
+                    .orElseGet(() -> waitFor(untilMember()));
+        }
+        boolean isInvited = facts.requests().contains(Facts.Request.INVITATION);
+        if (isInvited && !isFounder() && facts.local().stored() == LocalGroup.Stored.NOTHING) {
+            return awaitAddition();
+        }
+        return obstacleAtVoters().map(Arrival::waitFor).orElseGet(this::bootstrap);
+    }
+
+    /** A member names the history only after the first entries, and a damaged one never does. */
+    private static boolean hasUnnamedFiles(Referral reply) {
+        return reply.runsApplication()
+                && reply.record().ownsFiles()
+                && reply.files() != null
+                && reply.files().mayHaveCommits();
+    }
+
+    private Step joinUnnamed() {
+        return facts.local().stored() == LocalGroup.Stored.LOG
+                ? waitFor("until a member names their history")
+                : join(Arrival::hasUnnamedFiles);
+    }
+
+    private static Stream<GroupMembers> bootstrapsOf(Stream<Referral> replies) {
+        return replies.flatMap(reply -> Stream.ofNullable(reply.files()))
+                .filter(files ->
+                        !files.mayHaveCommits() && !files.members().voters().isEmpty())
+                .map(Referral.View::members);
+    }
+
+    /** Each voter must show that it has no files. A bootstrapping one may only have missed the first leader. */
+    private Optional<String> obstacleAtVoters() {
+        for (RaftPeer voter : otherVoters()) {
+            Referral reply = fellows.replies().get(voter);
+            if (reply == null) {
+                return Optional.of("for a reply of " + voter.getId() + ", which may have them already ("
+                        + fellows.silent().get(voter) + "): start that member. If it runs, check its admin address and"
+                        + " its TLS. Remove it from that group only if it is permanently lost");
+            }
+            if (reply.source() == Referral.Source.DECLINED) {
+                return Optional.of("because " + Following.declinedBy(List.of(voter)));
+            }
+            boolean hasFiles = (reply.record().ownsFiles() && reply.hasLog()) || reply.servesFiles();
+            boolean isUndecided = reply.runsApplication()
+                    ? reply.record().origin().isUnchecked()
+                            || (hasFiles
+                                    && bootstrapsOf(Stream.of(reply)).findAny().isEmpty())
+                    : reply.hasTrace() || hasFiles;
+            if (isUndecided) {
+                return Optional.of("until " + voter.getId() + " has found out if its files belong to that group. Add"
+                        + " that group there if it lacks it");
+            }
+        }
+        return Optional.empty();
+    }
+
+    private Step bootstrap() {
+        Optional<GroupMembers> begun = bootstrapsOf(otherVoters().stream().map(fellows.replies()::get))
+                .findFirst()
+                .or(() -> bootstrapsOf(fellows.stream())
+                        .filter(initial -> !isFounder() && initial.find(self) != null)
+                        .findFirst());
+        if (begun.isPresent()) {
+            return begun.get().find(self) != null
+                    ? start(begun.get().all(), false)
+                    : waitFor("for a leader, because a voter has bootstrapped their group with former members: start"
+                            + " those with the plugin, or restart that voter");
+        }
+        // Each failed election would put a stack trace into the log of the members without the plugin.
+        List<RaftPeer> without = fellows.servers(reply -> reply.source() == Referral.Source.NO_PLUGIN).stream()
+                .filter(members.voters()::contains)
+                .toList();
+        if (2 * without.size() >= members.voters().size()) {
+            return waitFor("until a majority of the voters has the plugin. Nothing listens at the data stream addresses"
+                    + " of " + Survey.names(without));
+        }
+        if (record.ownsFiles() || facts.requests().contains(Facts.Request.BOOTSTRAP)) {
+            return start(members.all(), false);
+        }
+        return isOnlyLog()
+                ? confirm(record.history())
+                : obstacleAtFormerMembers().map(Arrival::waitFor).orElseGet(() -> start(members.all(), false));
+    }
+
+    /**
+     * A server that joins again and gets a snapshot cannot see that it was a member before. If its successor has not
+     * learned the history meanwhile, no server confirms the only log that all of them lead to.
+     */
+    private boolean isOnlyLog() {
+        UUID own = record.history();
+        return record.origin().hasJoined()
+                && own != null
+                && facts.local().stored() == LocalGroup.Stored.LOG
+                && firstVoters().isEmpty()
+                && fellows.silent().isEmpty()
+                && fellows.stream()
+                        .allMatch(reply -> reply.record().origin().hasJoined()
+                                && !reply.record().origin().isUnchecked()
+                                && (!reply.hasLog() || own.equals(reply.record().history())));
+    }
+
+    /** No voter has the files, but they may be on a former member, or about to begin on another server. */
+    private Optional<String> obstacleAtFormerMembers() {
+        if (isFounder()) {
+            return Optional.empty();
+        }
+        Optional<RaftPeer> beginning = fellows.servers(Arrival::isAboutToBootstrap).stream()
+                .findFirst()
+                .or(() -> record.origin().hasJoined() ? founderAmongVoters() : Optional.empty());
+        if (beginning.isPresent()) {
+            return Optional.of("until " + beginning.get().getId() + " has bootstrapped their group");
+        }
+        List<RaftPeer> having = fellows.replies().entrySet().stream()
+                .filter(reply -> mayHaveFiles(reply.getKey(), reply.getValue()))
+                .map(Map.Entry::getKey)
+                .toList();
+        boolean isComplete = fellows.silent().isEmpty()
+                && fellows.stream().allMatch(Referral::hasTrace)
+                && !firstVoters().isEmpty();
+        if (having.isEmpty() && (isComplete || !record.origin().hasJoined())) {
+            return Optional.empty();
+        }
+        return Optional.of("until they add this node"
+                + (record.origin().hasJoined()
+                        ? ", which first started without peers, or with peers that have left"
+                        : "")
+                + (having.isEmpty() ? ". No voter of that group has them" : ". They are on " + Survey.names(having))
+                + ", so keep that group's former members running. " + CALL_ADD
+                + (having.isEmpty() ? ". If there never were files, call allowBootstrap() on one voter" : ""));
+    }
+
+    private static boolean isAboutToBootstrap(Referral reply) {
+        GroupRecord other = reply.record();
+        return other.state() == GroupRecord.State.SERVING
+                && other.ownsFiles()
+                && other.history() == null
+                && !reply.hasLog()
+                && !reply.servesFiles();
+    }
+
+    private boolean mayHaveFiles(RaftPeer server, Referral reply) {
+        GroupRecord other = reply.record();
+        if (other.origin().isUnchecked()) {
+            return other.state() == GroupRecord.State.SERVING;
+        }
+        boolean mayBeOfLaterGroup = reply.source() == Referral.Source.RECORD
+                && !reply.hasApplication()
+                && (record.origin().returns()
+                        || fellows.stream()
+                                .anyMatch(each -> each.record().origin().returns()));
+        return other.ownsFiles()
+                && (reply.hasLog() || reply.servesFiles())
+                && (!mayBeOfLaterGroup || refersBack(server));
+    }
+
+    /** Returns true if the group has begun with this server, and still has most of its first voters. */
+    private boolean isFounder() {
+        Set<RaftPeerId> founders = record.origin().founders();
+        ApplicationLog log = facts.local().log();
+        return !record.origin().hasJoined()
+                && !founders.isEmpty()
+                && (log == null || log.configurations().isEmpty() || founders.equals(Trail.ids(log.firstVoters())));
+    }
+
+    /** Another voter that may bootstrap without the replies of former members. */
+    private Optional<RaftPeer> founderAmongVoters() {
+        return fellows
+                .servers(reply -> reply.runsApplication()
+                        && !reply.record().origin().founders().isEmpty()
+                        && !reply.record().origin().hasJoined())
+                .stream()
+                .filter(members.voters()::contains)
+                .findFirst();
+    }
+
+    private List<RaftPeer> firstVoters() {
+        ApplicationLog log = facts.local().log();
+        return log == null ? List.of() : log.firstVoters();
+    }
+
+    private List<RaftPeer> otherVoters() {
+        return members.without(self).voters();
+    }
+
+    private boolean isMember() {
+        return Replica.hasReached(facts.local().application(), Replica.Phase.CURRENT);
+    }
+
+    private String untilMember() {
+        if (facts.local().application() != null) {
+            return "until that group has a leader, and this node is its member";
+        }
+        return facts.isLeaving()
+                ? "on other servers, because that group has left this one"
+                : "until the server has that group: give its id to addGroupBeside";
+    }
+
+    private static Step waitFor(String reason) {
+        return new Step.Wait(Step.Pace.URGENTLY, reason);
+    }
+}

@@ -1,0 +1,182 @@
+package io.filereplication.beside;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Everything that a server remembers of one group, also after both Raft groups have left it. {@link RecordFormat} has
+ * the stored form.
+ *
+ * <p>An id can be used again, so the files on a server's disk need not belong to the group that it has now. They belong
+ * to it only if {@link #ownsFiles} is true, and Ratis gets their log only then.
+ *
+ * @param history that of this server's log, or of the log that it waits for; null if it is unknown
+ * @param isConfirmed true if that history is the one of the application's group, as of the last checked log
+ */
+public record GroupRecord(
+        State state, Trail trail, @Nullable UUID history, boolean isConfirmed, Origin origin) {
+    /** The record of a server that has stored nothing. */
+    public static final GroupRecord NONE = new GroupRecord(State.UNUSED, Trail.EMPTY, null, false, Origin.UNKNOWN);
+
+    /** This server's part in the file group. */
+    public enum State {
+        /** The server serves the files after each start, even without the application's group. */
+        SERVING,
+        /** The server serves them again only if the application's group returns, or if another server recalls it. */
+        UNUSED,
+        /** Like {@code UNUSED}, and the server has the proof that both groups work without it. */
+        LEFT
+    }
+
+    /**
+     * How the application's group has come to this server.
+     *
+     * @param isUnchecked true if the group has a new log here, and the rest of the record may be about an earlier group
+     * @param hasJoined true if other servers may have had the files before this server had the group
+     * @param founders the voters with which the group was added here, or else none or those of an earlier addition
+     * @param returns true if those were the last voters of the deleted group, as far as this server knows
+     */
+    record Origin(boolean isUnchecked, boolean hasJoined, Set<RaftPeerId> founders, boolean returns) {
+        static final Origin UNKNOWN = new Origin(false, false, Set.of(), false);
+        static final Origin JOINED = new Origin(false, true, Set.of(), false);
+
+        Origin checked() {
+            return new Origin(false, hasJoined, founders, returns);
+        }
+
+        Origin withoutReturn() {
+            return new Origin(isUnchecked, hasJoined, founders, false);
+        }
+    }
+
+    boolean ownsFiles() {
+        return isConfirmed && !origin.isUnchecked();
+    }
+
+    GroupRecord in(State next) {
+        return new GroupRecord(next, trail, history, isConfirmed, origin);
+    }
+
+    GroupRecord with(Trail next) {
+        return new GroupRecord(state, next, history, isConfirmed, origin);
+    }
+
+    GroupRecord with(Origin next) {
+        return new GroupRecord(state, trail, history, isConfirmed, next);
+    }
+
+    GroupRecord withHistory(@Nullable UUID next) {
+        return new GroupRecord(state, trail, next, isConfirmed, origin);
+    }
+
+    /** The application's group has the history {@code found}, or begins a new one if that is null. */
+    GroupRecord confirmed(@Nullable UUID found) {
+        boolean continues = found != null && found.equals(history);
+        if (origin.isUnchecked() && !continues) {
+            return new GroupRecord(state, Trail.EMPTY, found, true, Origin.JOINED);
+        }
+        return new GroupRecord(
+                state, continues ? trail.withFormer() : trail.withoutFormer(), found, true, origin.checked());
+    }
+
+    /** This server no longer has or expects a log. */
+    GroupRecord withoutFiles() {
+        return new GroupRecord(state, trail, null, false, origin);
+    }
+
+    /** The next group with this id does not get these files, even on their last members. */
+    GroupRecord withoutReturn() {
+        return with(trail.withLastVoters(List.of())).with(origin.withoutReturn());
+    }
+
+    /**
+     * The application adds its group without a log. The members are not known yet, and a leader may store its own here
+     * before this server sees the initial ones. So the server counts as joined until then.
+     *
+     * @param mayBeAnother false if the application has fixed the files of the group
+     */
+    GroupRecord onNewLog(boolean mayBeAnother) {
+        boolean hasPast = isConfirmed || history != null || !trail.addresses().isEmpty();
+        return with(trail.inNewLog())
+                .with(hasPast && mayBeAnother ? new Origin(true, true, origin.founders(), false) : Origin.JOINED);
+    }
+
+    /**
+     * Adds everything that this server's own copies of the two groups show, and where {@code survey} has found them.
+     */
+    GroupRecord updated(RaftPeerId self, LocalGroup.Inspection local, @Nullable Survey survey) {
+        Replica own = local.application();
+        Replica files = local.files();
+        GroupRecord next = updated(self, local.log(), own == null);
+        if (!next.ownsFiles()) {
+            return next;
+        }
+        if (own != null && own.phase() == Replica.Phase.SETTLED && Replica.hasReached(files, Replica.Phase.SETTLED)) {
+            next = next.with(new Trail(own.index(), Map.of(), Set.of(), Set.of()))
+                    .with(next.origin.withoutReturn())
+                    .updated(self, local.log(), false);
+        } else if (survey != null && history != null && state == State.SERVING) {
+            // The servers that have led there may be switched off.
+            next = next.with(next.trail.withNew(survey.servers(
+                    reply -> history.equals(reply.history()) && (reply.runsApplication() || reply.servesFiles()))));
+        }
+        if (files == null) {
+            return next;
+        }
+        return next.with(next.trail.with(files.members().all()))
+                .withHistory(local.history() != null ? local.history() : history);
+    }
+
+    /** Adds everything that the log of the application's group shows. */
+    GroupRecord updated(RaftPeerId self, @Nullable ApplicationLog log, boolean isRemoved) {
+        if (log == null
+                || (isRemoved
+                        && (log.isNew() || origin.isUnchecked())
+                        && !log.showsAdditionOf(self, origin.founders()))) {
+            // A server that never became a member has learned nothing.
+            return isRemoved && !origin.returns() ? with(origin.checked()) : this;
+        }
+        GroupRecord next = origin.isUnchecked() && !origin.returns() ? checked(self, log, isRemoved) : this;
+        if (next.origin.isUnchecked() && !isRemoved) {
+            return next;
+        }
+        Trail seen = next.trail.with(log.fellowsOf(self, next.trail.index()));
+        return next.with(log.configurations().isEmpty() ? seen : seen.withLastVoters(log.lastVoters()))
+                .with(next.originIn(self, log));
+    }
+
+    /** Finds out if the rest of this record is about the group that has this log. */
+    private GroupRecord checked(RaftPeerId self, ApplicationLog log, boolean isRemoved) {
+        Set<RaftPeerId> founders = Trail.ids(log.initial().voters());
+        if (founders.isEmpty() && !log.isNew() && log.hasAlwaysHad(self)) {
+            founders = Trail.ids(log.firstVoters()); // A restart has lost the initial members.
+        }
+        if (trail.endsWith(founders)) {
+            return with(new Origin(true, true, founders, true));
+        }
+        if (!log.isCaughtUp() && !isRemoved) {
+            return this;
+        }
+        return log.hasAddedAgain(self)
+                ? with(origin.checked())
+                : new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED);
+    }
+
+    /** A founder may bootstrap the file group, unless at least half of the founders have left. */
+    private Origin originIn(RaftPeerId self, ApplicationLog log) {
+        boolean isFounder = origin.founders().isEmpty()
+                && !log.initial().voters().isEmpty()
+                && (trail.former().isEmpty() ? !log.hasAddedAgain(self) : log.hasAlwaysHad(self));
+        Set<RaftPeerId> founders = isFounder ? Trail.ids(log.initial().voters()) : origin.founders();
+        long staying = log.lastVoters().stream()
+                .filter(voter -> founders.contains(voter.getId()))
+                .count();
+        boolean haveLeft = !founders.isEmpty() && log.isCaughtUp() && 2 * staying <= founders.size();
+        boolean hasJoined = (origin.hasJoined() && !isFounder) || (haveLeft && !isConfirmed);
+        return new Origin(origin.isUnchecked(), hasJoined, founders, origin.returns());
+    }
+}

@@ -1,0 +1,187 @@
+package io.filereplication.beside;
+
+import io.filereplication.beside.GroupRecord.Origin;
+import io.filereplication.beside.GroupRecord.State;
+import io.filereplication.disk.DurableFiles;
+import io.filereplication.setup.FileGroupDirectories;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.StringReader;
+import java.io.StringWriter;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Properties;
+import java.util.Set;
+import java.util.UUID;
+import java.util.stream.Collectors;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Converts a {@link GroupRecord} to the properties file {@code <group>.members} and to the text of a referral:
+ *
+ * <pre>
+ * state=SERVING
+ * index=17
+ * address.n1=n1.example\:6001
+ * admin.n1=
+ * confirmed=true
+ * history=0b6e2f6c-6f4f-4f0e-9d5b-0c5a3c1f7e21
+ * last.n1=
+ * </pre>
+ *
+ * <p>Release 0.7.0 knows only the first four keys, and drops the others when it writes the file. It also reads the
+ * marker {@code <group>.joined}, so that part of the record stays a file of its own.
+ */
+public final class RecordFormat {
+    private static final Logger LOG = LoggerFactory.getLogger(RecordFormat.class);
+    private static final String ADDRESS = "address.";
+    private static final String ADMIN = "admin.";
+    private static final String FORMER = "former.";
+    private static final String LAST = "last.";
+    private static final String FOUNDER = "founder.";
+    private static final String CONFIRMED = "confirmed";
+    private static final String JOINED = "joined";
+
+    private RecordFormat() {}
+
+    /**
+     * Reads the record. If the file is missing, as after release 0.6.0, or if it is damaged, the members come from the
+     * file group's log. So does a history that the file lacks. Blocks.
+     */
+    public static GroupRecord read(FileGroupDirectories directories) throws IOException {
+        Path file = directories.membersFile();
+        boolean hasFiles = directories.hasLogDirectory() || directories.hasSeenEstablished();
+        GroupRecord stored;
+        try (InputStream in = Files.newInputStream(file)) {
+            Properties properties = new Properties();
+            properties.load(in);
+            stored = parse(properties, hasFiles);
+        } catch (NoSuchFileException | IllegalArgumentException e) {
+            LOG.debug("{} is missing or damaged", file, e);
+            stored = hasFiles ? ofEarlierRelease(directories.membersInLog(), true, null) : GroupRecord.NONE;
+        }
+        Origin origin = stored.origin();
+        return new GroupRecord(
+                stored.state(),
+                stored.trail(),
+                stored.history() != null ? stored.history() : directories.historyInLog(),
+                stored.isConfirmed(),
+                new Origin(origin.isUnchecked(), directories.hasJoined(), origin.founders(), origin.returns()));
+    }
+
+    /**
+     * Replaces the record. A crash leaves the server as joined if either record says so, which is the cautious choice.
+     *
+     * @param beside the group on whose disk a new file belongs, so that neither is missing alone
+     */
+    public static void write(GroupRecord record, FileGroupDirectories directories, RaftGroupId beside)
+            throws IOException {
+        if (record.origin().hasJoined()) {
+            directories.setJoined(true);
+        }
+        Path file = directories.membersFileBeside(beside);
+        if (!record.trail().addresses().isEmpty() || Files.exists(file)) {
+            DurableFiles.LOCAL.replace(file, ".new", out -> toProperties(record).store(out, null));
+        }
+        directories.setJoined(record.origin().hasJoined());
+    }
+
+    /** An earlier release uses each log that it has, so its files count as confirmed. */
+    static GroupRecord ofEarlierRelease(Collection<RaftPeer> servers, boolean hasFiles, @Nullable UUID history) {
+        Trail trail = new Trail(-1, Map.of(), Set.of(), null).with(servers);
+        return new GroupRecord(State.UNUSED, trail, history, hasFiles, Origin.UNKNOWN);
+    }
+
+    static String toText(GroupRecord record) throws IOException {
+        Properties properties = toProperties(record);
+        setFlag(properties, JOINED, record.origin().hasJoined());
+        StringWriter text = new StringWriter();
+        properties.store(text, null);
+        return text.toString();
+    }
+
+    /** Throws {@link IllegalArgumentException} if the text is not a record. */
+    static GroupRecord parse(String text) throws IOException {
+        Properties properties = new Properties();
+        properties.load(new StringReader(text));
+        return parse(properties, false);
+    }
+
+    private static GroupRecord parse(Properties stored, boolean hasFiles) {
+        Map<RaftPeerId, Trail.Address> addresses = new LinkedHashMap<>();
+        for (RaftPeerId id : ids(stored, ADDRESS)) {
+            addresses.put(
+                    id, new Trail.Address(stored.getProperty(ADDRESS + id, ""), stored.getProperty(ADMIN + id, "")));
+        }
+        boolean knowsLast = stored.containsKey(CONFIRMED) && !flag(stored, "last-unknown");
+        String history = stored.getProperty("history");
+        return new GroupRecord(
+                flag(stored, "left") ? State.LEFT : State.valueOf(stored.getProperty("state", "")),
+                new Trail(
+                        Long.parseLong(stored.getProperty("index", "")),
+                        addresses,
+                        ids(stored, FORMER),
+                        knowsLast ? ids(stored, LAST) : null),
+                history == null ? null : UUID.fromString(history),
+                stored.containsKey(CONFIRMED) ? flag(stored, CONFIRMED) : hasFiles,
+                new Origin(
+                        flag(stored, "unchecked"),
+                        flag(stored, JOINED),
+                        ids(stored, FOUNDER),
+                        flag(stored, "returns")));
+    }
+
+    private static boolean flag(Properties stored, String key) {
+        return Boolean.parseBoolean(stored.getProperty(key));
+    }
+
+    private static Set<RaftPeerId> ids(Properties stored, String prefix) {
+        return stored.stringPropertyNames().stream()
+                .filter(key -> key.startsWith(prefix))
+                .map(key -> RaftPeerId.valueOf(key.substring(prefix.length())))
+                .collect(Collectors.toSet());
+    }
+
+    private static Properties toProperties(GroupRecord record) {
+        Properties stored = new Properties();
+        Trail trail = record.trail();
+        stored.setProperty("state", (record.state() == State.LEFT ? State.UNUSED : record.state()).name());
+        stored.setProperty("index", Long.toString(trail.index()));
+        trail.addresses().forEach((id, address) -> {
+            stored.setProperty(ADDRESS + id, address.raft());
+            stored.setProperty(ADMIN + id, address.admin());
+        });
+        stored.setProperty(CONFIRMED, Boolean.toString(record.isConfirmed()));
+        if (record.history() != null) {
+            stored.setProperty("history", record.history().toString());
+        }
+        setFlag(stored, "left", record.state() == State.LEFT);
+        setFlag(stored, "unchecked", record.origin().isUnchecked());
+        setFlag(stored, "returns", record.origin().returns());
+        setFlag(stored, "last-unknown", trail.lastVoters() == null);
+        setIds(stored, LAST, Objects.requireNonNullElse(trail.lastVoters(), Set.of()));
+        setIds(stored, FORMER, trail.former());
+        setIds(stored, FOUNDER, record.origin().founders());
+        return stored;
+    }
+
+    private static void setFlag(Properties stored, String key, boolean value) {
+        if (value) {
+            stored.setProperty(key, "true");
+        }
+    }
+
+    private static void setIds(Properties stored, String prefix, Set<RaftPeerId> ids) {
+        ids.forEach(id -> stored.setProperty(prefix + id, ""));
+    }
+}

@@ -1,0 +1,112 @@
+package io.filereplication.beside;
+
+import io.filereplication.membership.GroupMembers;
+import java.util.List;
+import java.util.Objects;
+import java.util.UUID;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.apache.ratis.server.RaftConfiguration;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The reply of another server about one group. {@link Referrals} has both ends of the exchange.
+ *
+ * @param record the server's own; for an earlier release, as much of it as that release tells
+ * @param hasLog true if the server has committed entries of the file group, even if it does not serve them
+ * @param storesApplication true if it has the directory of the application's group, which Ratis opens at each start
+ * @param application null if it lacks the application's group
+ * @param files null if it does not serve the file group
+ */
+public record Referral(
+        Source source,
+        GroupRecord record,
+        boolean hasLog,
+        boolean storesApplication,
+        @Nullable View application,
+        @Nullable View files) {
+
+    /** How much the server has told. */
+    public enum Source {
+        /** It has sent its record. */
+        RECORD,
+        /** It has release 0.7.0, which sends only its last known members. */
+        MEMBERS,
+        /** It has stored nothing, or has release 0.6.0 or older. */
+        NOTHING,
+        /** Like {@code NOTHING}, and nothing listens at its data stream address. */
+        NO_PLUGIN,
+        /** Its program has chosen to have no files for this group. */
+        DECLINED
+    }
+
+    /**
+     * One Raft group on the other server.
+     *
+     * @param isCommitted true if that server leads, has committed these members, and is adding no other one
+     * @param oldVoters those that a change of members still needs
+     * @param mayHaveCommits false if its log has neither a committed entry nor a change of files
+     */
+    public record View(GroupMembers members, boolean isCommitted, List<RaftPeer> oldVoters, boolean mayHaveCommits) {
+        /** The group is starting or closed, and may have anything in its log. */
+        static final View UNKNOWN = new View(GroupMembers.of((RaftConfiguration) null), false, List.of(), true);
+
+        boolean needs(RaftPeerId server) {
+            return members.find(server) != null || Trail.ids(oldVoters).contains(server);
+        }
+    }
+
+    /** Returns true if only a probe of its data stream can show that the server has the plugin. */
+    public boolean mayLackPlugin() {
+        return source == Source.NOTHING && files == null;
+    }
+
+    public Referral withoutPlugin() {
+        return new Referral(Source.NO_PLUGIN, record, hasLog, storesApplication, application, files);
+    }
+
+    boolean hasApplication() {
+        return application != null;
+    }
+
+    /** While the server adds the application's group, its record may still be about an earlier one. */
+    boolean runsApplication() {
+        return application != null && !application.equals(View.UNKNOWN);
+    }
+
+    boolean servesFiles() {
+        return files != null;
+    }
+
+    /** Returns true if the server has stored something of the file group. */
+    boolean hasTrace() {
+        return source == Source.RECORD || source == Source.MEMBERS;
+    }
+
+    /** The history of the last group that the server has had with this id; null if it is unknown. */
+    @Nullable
+    UUID history() {
+        return record.ownsFiles() ? record.history() : null;
+    }
+
+    /**
+     * Returns true if the server's last group with this id has a history other than {@code own}. An earlier release
+     * opens any log that it finds, so its history says nothing about its group.
+     */
+    boolean isOfAnotherGroup(@Nullable UUID own) {
+        return source == Source.RECORD
+                && !View.UNKNOWN.equals(application)
+                && own != null
+                && history() != null
+                && !own.equals(history());
+    }
+
+    /** The members of both groups, as the server sees them now. */
+    List<RaftPeer> members() {
+        return Stream.of(application, files)
+                .filter(Objects::nonNull)
+                .flatMap(view -> view.members().all().stream())
+                .toList();
+    }
+}

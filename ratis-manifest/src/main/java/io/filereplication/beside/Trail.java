@@ -1,0 +1,104 @@
+package io.filereplication.beside;
+
+import java.util.Collection;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The servers that this server has seen in either group since it last was a settled member of both.
+ *
+ * @param index the log index of the oldest configuration of the application's group whose members still matter
+ * @param former the servers that are known only from an earlier group with the same id
+ * @param lastVoters the last known voters of the application's group; null if release 0.7.0 or older has stored this
+ */
+record Trail(
+        long index,
+        Map<RaftPeerId, Address> addresses,
+        Set<RaftPeerId> former,
+        @Nullable Set<RaftPeerId> lastVoters) {
+    static final Trail EMPTY = new Trail(-1, Map.of(), Set.of(), Set.of());
+
+    /** Unlike {@link RaftPeer#equals}, this record compares the addresses. A missing address is empty. */
+    record Address(String raft, String admin) {
+        static Address of(RaftPeer server) {
+            return new Address(
+                    Objects.requireNonNullElse(server.getAddress(), ""),
+                    Objects.requireNonNullElse(server.getAdminAddress(), ""));
+        }
+    }
+
+    static Set<RaftPeerId> ids(Collection<RaftPeer> servers) {
+        return servers.stream().map(RaftPeer::getId).collect(Collectors.toSet());
+    }
+
+    List<RaftPeer> servers() {
+        return addresses.entrySet().stream()
+                .map(server -> RaftPeer.newBuilder()
+                        .setId(server.getKey())
+                        .setAddress(server.getValue().raft())
+                        .setAdminAddress(server.getValue().admin())
+                        .build())
+                .toList();
+    }
+
+    /** The servers without the {@link #former} ones. */
+    List<RaftPeerId> current() {
+        return addresses.keySet().stream().filter(id -> !former.contains(id)).toList();
+    }
+
+    Trail with(Collection<RaftPeer> servers) {
+        Map<RaftPeerId, Address> more = new LinkedHashMap<>(addresses);
+        Set<RaftPeerId> fewer = new HashSet<>(former);
+        for (RaftPeer server : servers) {
+            more.put(server.getId(), Address.of(server));
+            fewer.remove(server.getId());
+        }
+        return new Trail(index, more, fewer, lastVoters);
+    }
+
+    /** Like {@link #with}, but keeps the known addresses, which are more reliable than those from other servers. */
+    Trail withNew(Collection<RaftPeer> servers) {
+        return with(servers.stream()
+                .filter(server -> !addresses.containsKey(server.getId()))
+                .toList());
+    }
+
+    Trail withLastVoters(Collection<RaftPeer> voters) {
+        return new Trail(index, addresses, former, ids(voters));
+    }
+
+    /** The stored index means nothing in a new log of the application's group. */
+    Trail inNewLog() {
+        return new Trail(-1, addresses, former, lastVoters);
+    }
+
+    /** Makes all servers former ones. */
+    Trail ofEarlierGroup() {
+        return new Trail(-1, addresses, Set.copyOf(addresses.keySet()), Set.of());
+    }
+
+    /** The former servers belong to this group after all. */
+    Trail withFormer() {
+        return new Trail(index, addresses, Set.of(), lastVoters);
+    }
+
+    Trail withoutFormer() {
+        Map<RaftPeerId, Address> fewer = new LinkedHashMap<>(addresses);
+        fewer.keySet().removeAll(former);
+        return new Trail(index, fewer, Set.of(), lastVoters);
+    }
+
+    /** Returns true if a group that begins with these voters is the deleted group on its last members. */
+    boolean endsWith(Set<RaftPeerId> voters) {
+        return !voters.isEmpty()
+                && (lastVoters == null ? addresses.keySet().containsAll(voters) : lastVoters.equals(voters));
+    }
+}

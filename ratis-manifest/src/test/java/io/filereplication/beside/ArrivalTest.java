@@ -1,0 +1,212 @@
+package io.filereplication.beside;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.membership.GroupMembers;
+import io.filereplication.setup.FileGroupDirectories;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Set;
+import java.util.UUID;
+import java.util.function.BiConsumer;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.LogInfoProto;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.protocol.TermIndex;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The members with which n1 starts the file group. {@code ExistingProgramIT} has real servers. */
+class ArrivalTest {
+    private static final RaftPeer N1 = RaftPeer.newBuilder().setId("n1").build();
+    private static final RaftPeer N2 = RaftPeer.newBuilder().setId("n2").build();
+    private static final RaftPeer N3 = RaftPeer.newBuilder().setId("n3").build();
+    private static final GroupMembers ALL = voters(N1, N2, N3);
+    private static final UUID HISTORY = new UUID(7, 7);
+    private static final Referral.View APPLICATION = new Referral.View(ALL, false, List.of(), true);
+    private static final Referral ABSENT =
+            new Referral(Referral.Source.NOTHING, GroupRecord.NONE, false, false, APPLICATION, null);
+    private static final @Nullable Referral SILENT = null;
+
+    private static GroupMembers voters(RaftPeer... peers) {
+        return new GroupMembers(List.of(peers), List.of());
+    }
+
+    private static Referral bootstrapping(RaftPeer... members) {
+        Referral.View files = new Referral.View(voters(members), false, List.of(), false);
+        return new Referral(Referral.Source.RECORD, GroupRecord.NONE.confirmed(null), false, true, APPLICATION, files);
+    }
+
+    private static Referral established(Referral.Source source, RaftPeer... members) {
+        Referral.View files = members.length == 0 ? null : new Referral.View(voters(members), false, List.of(), true);
+        return new Referral(source, GroupRecord.NONE.confirmed(HISTORY), true, true, APPLICATION, files);
+    }
+
+    private static Referral established(RaftPeer... members) {
+        return established(Referral.Source.RECORD, members);
+    }
+
+    private static Step decide(@Nullable Referral ofN2, @Nullable Referral ofN3) {
+        return decide(GroupRecord.NONE, LocalGroup.Stored.NOTHING, ofN2, ofN3);
+    }
+
+    /** Returns the first step that does more than change the record. */
+    private static Step decide(
+            GroupRecord record, LocalGroup.Stored stored, @Nullable Referral ofN2, @Nullable Referral ofN3) {
+        Survey survey = new Survey(new HashMap<>(), new HashMap<>());
+        BiConsumer<RaftPeer, @Nullable Referral> add = (server, reply) -> {
+            if (reply == null) {
+                survey.silent().put(server, "refused");
+            } else {
+                survey.replies().put(server, reply);
+            }
+        };
+        add.accept(N2, ofN2);
+        add.accept(N3, ofN3);
+        var local = new LocalGroup.Inspection(
+                new Replica(Replica.Phase.CURRENT, ALL, 0, RaftPeerRole.FOLLOWER, false),
+                new ApplicationLog(
+                        true, ALL, List.of(new ApplicationLog.Configuration(0, ALL.voters(), ALL.all())), true),
+                LocalGroup.Parts.OPEN,
+                stored,
+                null,
+                null,
+                false);
+        Step step = NextStep.of(new Facts(
+                N1.getId(),
+                FakeCluster.ID,
+                LocalGroup.Kind.MANAGED,
+                true,
+                local,
+                record,
+                survey,
+                null,
+                null,
+                Set.of()));
+        return step instanceof Step.Store store ? decide(store.record(), stored, ofN2, ofN3) : step;
+    }
+
+    /** The record that release 0.7.0 has left of a group on these servers, after the application has added it anew. */
+    private static GroupRecord leftByEarlierRelease(UUID history, RaftPeer... servers) {
+        return RecordFormat.ofEarlierRelease(List.of(servers), true, history).onNewLog(true);
+    }
+
+    @Test
+    void aLogOfTheMembersHistoryIsOpenedAndAnyOtherIsMovedAway() {
+        for (Referral.Source release : List.of(Referral.Source.RECORD, Referral.Source.MEMBERS)) {
+            Referral member = established(release, N2, N3);
+
+            assertThat(decide(leftByEarlierRelease(HISTORY, N1), LocalGroup.Stored.LOG, member, SILENT))
+                    .isEqualTo(new Step.Start(List.of(), false));
+            assertThat(decide(leftByEarlierRelease(new UUID(8, 8), N1), LocalGroup.Stored.LOG, member, SILENT))
+                    .isEqualTo(new Step.Retire());
+        }
+    }
+
+    @Test
+    void lastMembersOfAnEarlierReleaseCountForTheReturnOfTheFiles() {
+        GroupRecord unnamed = RecordFormat.ofEarlierRelease(ALL.all(), true, null);
+        Referral resting = new Referral(Referral.Source.MEMBERS, unnamed, true, true, APPLICATION, null);
+
+        assertThat(decide(leftByEarlierRelease(HISTORY, N1, N2, N3), LocalGroup.Stored.LOG, resting, SILENT))
+                .isEqualTo(new Step.Start(List.of(), false));
+        assertThat(decide(leftByEarlierRelease(HISTORY, N1, N2, N3), LocalGroup.Stored.LOG, ABSENT, ABSENT))
+                .isEqualTo(new Step.Retire());
+    }
+
+    @Test
+    void aVoterThatHasDeclinedTheFilesIsNamed() {
+        Referral declined = new Referral(Referral.Source.DECLINED, GroupRecord.NONE, false, true, APPLICATION, null);
+
+        assertThat(decide(ABSENT, declined))
+                .isInstanceOfSatisfying(
+                        Step.Wait.class, wait -> assertThat(wait.reason()).contains("chooseGroups", "n3"));
+    }
+
+    @Test
+    void theIdOfTheFileGroupNeverChanges() {
+        assertThat(FileGroupDirectories.idBeside(RaftGroupId.valueOf(new UUID(1, 1)))
+                        .getUuid())
+                .hasToString("8b9bd708-666c-3b22-a43f-2726e1fe7062");
+    }
+
+    @Test
+    void bootstrapsOnlyIfEveryVoterHasNoFileGroup() {
+        assertThat(decide(ABSENT, ABSENT)).isEqualTo(new Step.Start(List.of(N1, N2, N3), false));
+        assertThat(decide(ABSENT, SILENT))
+                .isInstanceOfSatisfying(
+                        Step.Wait.class, wait -> assertThat(wait.reason()).contains("n3", "refused"));
+    }
+
+    @Test
+    void bootstrapsOnlyIfAMajorityHasThePlugin() {
+        assertThat(decide(ABSENT, ABSENT.withoutPlugin())).isInstanceOf(Step.Start.class);
+        assertThat(decide(ABSENT.withoutPlugin(), ABSENT.withoutPlugin())).isInstanceOf(Step.Wait.class);
+    }
+
+    @Test
+    void takesPartInABootstrapThatListsIt() {
+        assertThat(decide(bootstrapping(N1, N2), ABSENT)).isEqualTo(new Step.Start(List.of(N1, N2), false));
+        assertThat(decide(bootstrapping(N2, N3), ABSENT)).isInstanceOf(Step.Wait.class);
+    }
+
+    /** This node may have lost its disk, and the bootstrapping one may have missed the first leader. */
+    @Test
+    void takesPartInNoBootstrapWhileAVoterIsSilent() {
+        assertThat(decide(bootstrapping(N1, N2, N3), SILENT)).isInstanceOf(Step.Wait.class);
+    }
+
+    /** A first leader that has reached nobody must not keep the others from voting. */
+    @Test
+    void aLogThatIsLongEnoughForAChangeCountsWithoutACommitIndex() {
+        assertThat(Referrals.mayHaveCommits(logUpTo(2))).isTrue();
+        assertThat(Referrals.mayHaveCommits(logUpTo(0))).isFalse();
+    }
+
+    private static LogInfoProto logUpTo(long index) {
+        return LogInfoProto.newBuilder()
+                .setLastEntry(TermIndex.valueOf(1, index).toProto())
+                .build();
+    }
+
+    /** Two members that have lost their disks must not elect each other. */
+    @Test
+    void neverCampaignsOnceTheFileGroupHasCommittedAnEntry() {
+        Referral bootstrapping = bootstrapping(N1, N2, N3);
+
+        assertThat(decide(bootstrapping, established(N2, N3))).isEqualTo(new Step.Start(List.of(), true));
+        assertThat(decide(bootstrapping, established())).isInstanceOf(Step.Wait.class);
+    }
+
+    /** Later versions of Ratis would reject members other than those in a file of theirs (RATIS-2661). */
+    @Test
+    void aDirectoryWithoutALogKeepsItsVoteAndNoMembers(@TempDir Path raft) throws IOException {
+        RaftGroupId id = RaftGroupId.randomId();
+        RaftProperties properties = new RaftProperties();
+        RaftServerConfigKeys.setStorageDir(properties, List.of(raft.toFile()));
+        Path current = Files.createDirectories(raft.resolve(id.getUuid() + "/current"));
+        Files.writeString(current.resolve("raft-meta"), "term=3\nvotedFor=n2\n");
+        Files.writeString(current.resolve("raft-meta.bootstrap"), "n1 n2");
+
+        new FileGroupDirectories(id, properties).hideIfEmpty();
+        new FileGroupDirectories(id, properties).unhide();
+
+        assertThat(current.toFile().list()).containsExactly("raft-meta");
+    }
+
+    /**
+     * Without them, Ratis would close the group while a leader that has long missed this node pauses between its
+     * retries.
+     */
+    @Test
+    void aLateMemberStartsWithTheMembersOfTheFileGroup() {
+        assertThat(decide(SILENT, established(N1, N2, N3))).isEqualTo(new Step.Start(List.of(N1, N2, N3), true));
+    }
+}

@@ -1,0 +1,147 @@
+package io.filereplication.beside;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.EnumSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.stream.LongStream;
+import org.apache.ratis.protocol.RaftPeer;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/** Runs seeds of {@link GroupSimulation}, and shows that they find the violation of each rule without its guard. */
+class GroupSimulationTest {
+    private static final int MAX_SEEDS_FOR_A_BUG = 2_000;
+
+    /** Each bug changes the facts that the rules see, or their result. */
+    enum Bug {
+        NO_RECALL(
+                "Rule 2",
+                facts -> NextStep.of(facts) instanceof Step.Wait wait
+                        ? new Step.Wait(wait.pace(), wait.reason(), List.of(), wait.change())
+                        : NextStep.of(facts)),
+        NO_WAIT_AT_CLOSE("Rule 2", NextStep::of),
+        NO_RELEASE(
+                "Rule 3",
+                facts -> NextStep.of(facts) instanceof Step.Release
+                        ? new Step.Wait(Step.Pace.SOON)
+                        : NextStep.of(facts)),
+        ANY_LOG_IS_OPENED(
+                "Rule 4",
+                facts -> facts.record().origin().isUnchecked()
+                        ? new Step.Store(
+                                facts.record().with(facts.record().origin().checked()))
+                        : NextStep.of(facts)),
+        ANY_LEADER_PROVES("Rule 5", facts -> NextStep.of(withRepliesOfOwnHistory(facts))),
+        SILENT_SERVERS_ARE_IGNORED("Rule 5", facts -> NextStep.of(withForce(facts))),
+        NO_PROOF_IS_STORED(
+                "Rule 6",
+                facts -> NextStep.of(facts) instanceof Step.Store store
+                                && store.record().state() == GroupRecord.State.LEFT
+                        ? new Step.Rest()
+                        : NextStep.of(facts)),
+        THE_PROOF_NEVER_LAPSES(
+                "Rule 6",
+                facts -> facts.record().state() == GroupRecord.State.LEFT
+                                || facts.local().files() == null
+                                || facts.local().application() == null
+                                || !facts.record().origin().hasJoined()
+                        ? NextStep.of(facts)
+                        : new Step.Store(facts.record().in(GroupRecord.State.LEFT)));
+
+        private final String rule;
+
+        @SuppressWarnings("ImmutableEnumChecker") // The functions have no state.
+        private final Function<Facts, Step> rules;
+
+        Bug(String rule, Function<Facts, Step> rules) {
+            this.rule = rule;
+            this.rules = rules;
+        }
+    }
+
+    @Test
+    void theRulesHoldInTheSeedsOfEachBuild() {
+        run(1, 100);
+    }
+
+    @Test
+    @Tag("slow")
+    void theRulesHoldInManySeeds() {
+        run(Long.getLong("beside.first", 101), Integer.getInteger("beside.seeds", 1_000));
+    }
+
+    private static void run(long first, int count) {
+        for (long seed = first; seed < first + count; seed++) {
+            assertThat(violationIn(seed, NextStep::of, true))
+                    .as("the violation in seed %d", seed)
+                    .isEmpty();
+        }
+    }
+
+    @ParameterizedTest
+    @EnumSource(Bug.class)
+    @Tag("slow")
+    void theSearchFindsAPlantedBug(Bug bug) {
+        assertThat(LongStream.rangeClosed(1, MAX_SEEDS_FOR_A_BUG)
+                        .mapToObj(seed -> violationIn(seed, bug.rules, bug != Bug.NO_WAIT_AT_CLOSE))
+                        .flatMap(Optional::stream)
+                        .anyMatch(violation -> violation.startsWith(bug.rule)))
+                .isTrue();
+    }
+
+    private static Optional<String> violationIn(long seed, Function<Facts, Step> rules, boolean waitsAtClose) {
+        try {
+            new GroupSimulation(seed, rules, waitsAtClose).run();
+            return Optional.empty();
+        } catch (GroupSimulation.Violation e) {
+            return Optional.of(e.getMessage());
+        }
+    }
+
+    /** A leaving server takes the history of each other server for its own, as release 0.7.0 does. */
+    private static Facts withRepliesOfOwnHistory(Facts facts) {
+        if (facts.survey() == null || !facts.isLeaving() || !facts.record().ownsFiles()) {
+            return facts;
+        }
+        Map<RaftPeer, Referral> replies = new LinkedHashMap<>(facts.survey().replies());
+        replies.replaceAll((server, reply) -> new Referral(
+                reply.source(),
+                reply.history() == null
+                        ? reply.record()
+                        : reply.record().withHistory(facts.record().history()),
+                reply.hasLog(),
+                reply.storesApplication(),
+                reply.application(),
+                reply.files()));
+        return copy(facts, new Survey(replies, facts.survey().silent()), facts.requests());
+    }
+
+    private static Facts withForce(Facts facts) {
+        Set<Facts.Request> requests = EnumSet.of(Facts.Request.FORCE);
+        requests.addAll(facts.requests());
+        return copy(facts, facts.survey(), requests);
+    }
+
+    private static Facts copy(Facts facts, @Nullable Survey survey, Set<Facts.Request> requests) {
+        return new Facts(
+                facts.self(),
+                facts.id(),
+                facts.kind(),
+                facts.followsMembers(),
+                facts.local(),
+                facts.record(),
+                survey,
+                facts.earlier(),
+                facts.committedFiles(),
+                requests);
+    }
+}
