@@ -134,6 +134,7 @@ public record ApplicationLog(
                 && initial.voters().isEmpty()
                 && hasAlwaysHad(self)
                 && (isNew || formerFounders.equals(Trail.ids(firstVoters())));
-        return !mayBeEarlier && configurations.stream().anyMatch(each -> each.has(self));
+        return Trail.ids(initial.voters()).contains(self)
+                || (!mayBeEarlier && configurations.stream().anyMatch(each -> each.has(self)));
     }
 }
