@@ -115,6 +115,8 @@ record Facts(
         }
         if (!record.origin().isUnchecked()) {
             first.addAll(record.trail().current());
+        } else if (record.origin().returns()) {
+            first.addAll(record.origin().founders());
         }
         return all.around(
                 first, record.ownsFiles() ? Set.of() : Trail.ids(ownMembers().all()));
