@@ -40,15 +40,12 @@ class NamedModuleIT {
         return List.of(options.substring(0, options.indexOf(" ...")).split(" ", -1));
     }
 
-    /** The program starts its node and puts its file only if it has a control socket. */
     private void compile() throws IOException {
-        String program = ExistingProgram.snippet("class FirstNode")
+        String program = Documents.blocks(Documents.root().resolve("docs/node.md"), "java")
+                .get(0)
                 .text()
                 .replace(":6101", ":" + FreePorts.next())
-                .replace(":6102", ":" + FreePorts.next())
-                .replace(
-                        "node.start();",
-                        "if (!node.group().openControlSocket(Path.of(\"data\"))) return; node.start();");
+                .replace(":6102", ":" + FreePorts.next());
         Path source = Files.writeString(directory.resolve("FirstNode.java"), "package app;\n" + program);
         Path module = Files.writeString(directory.resolve("module-info.java"), "module your.module {}");
         List<String> arguments = new ArrayList<>(documentedOptions("javac"));

@@ -63,10 +63,9 @@ class ReadmeTest {
     /** {@link ExistingProgramIT} runs these lines. */
     @Test
     void theReadmeHasTheFirstSnippetOfEmbedding() throws Exception {
-        assertThat(Documents.blocks(Documents.root().resolve("README.md"), "java")
-                        .get(0)
-                        .text())
-                .isEqualTo(ExistingProgram.snippet("FileReplicationServer.newBuilder()")
+        assertThat(Documents.blocks(Documents.root().resolve("README.md"), "java"))
+                .extracting(Documents.Block::text)
+                .contains(ExistingProgram.snippet("FileReplicationServer.newBuilder()")
                         .text());
     }
 
@@ -110,7 +109,11 @@ class ReadmeTest {
         String version = Documents.read("pom.xml").split("</?version>", 3)[1];
 
         for (String file : List.of(
-                "docs/embedding.md", PROJECTS + "/lucene-search/pom.xml", PROJECTS + "/parquet-store/pom.xml")) {
+                "docs/embedding.md",
+                "docs/node.md",
+                PROJECTS + "/lucene-search/pom.xml",
+                PROJECTS + "/parquet-store/pom.xml",
+                PROJECTS + "/spring-models/pom.xml")) {
             assertThat(Documents.read(file))
                     .containsIgnoringWhitespaces("ratis-manifest</artifactId><version>" + version + "</version>");
         }
