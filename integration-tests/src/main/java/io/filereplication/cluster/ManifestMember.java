@@ -4,6 +4,7 @@ import io.filereplication.GroupId;
 import io.filereplication.NodeId;
 import io.filereplication.client.GroupClient;
 import io.filereplication.client.MemberConnections;
+import io.filereplication.client.MemberPolls;
 import io.filereplication.manifest.ManifestStateMachine;
 import io.filereplication.manifest.StateMachineObserver;
 import io.filereplication.time.Callbacks;
@@ -79,7 +80,8 @@ public final class ManifestMember extends Member {
         NodeId self = NodeId.of(id());
         RaftGroupId id = group.getGroupId();
         var connections = new MemberConnections(properties, new Parameters(), scheduler::executeSoon, scheduler);
-        GroupClient client = new GroupClient(self, id, group::getPeers, connections, scheduler::executeSoon);
+        var polls = new MemberPolls(self, connections, scheduler);
+        GroupClient client = new GroupClient(self, id, group::getPeers, connections, polls, scheduler::executeSoon);
         Writer writer = new Writer(
                 self,
                 UUID.randomUUID(),
