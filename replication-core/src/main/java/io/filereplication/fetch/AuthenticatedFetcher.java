@@ -265,10 +265,11 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /**
-     * Completes a handshake with {@code peer} unless a session is open, and so checks that both nodes know the secret.
-     * The peer need not be a member.
+     * Completes a new handshake with {@code peer}, and so checks that both nodes know the secret. An open session
+     * proves nothing, because another process may have the peer's id by now. The peer need not be a member.
      */
     public void prove(NodeId peer) throws FetchException, InterruptedException {
+        sessions.forget(peer);
         sessions.session(peer, new CancellableWait(scheduler, () -> closed));
     }
 

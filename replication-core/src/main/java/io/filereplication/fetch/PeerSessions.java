@@ -198,6 +198,14 @@ final class PeerSessions {
         return Collections.unmodifiableMap(sums);
     }
 
+    /** Drops the session with {@code server}, so that the next request needs a handshake. */
+    void forget(NodeId server) {
+        Peer peer = peers.computeIfAbsent(server, key -> new Peer());
+        synchronized (peer) {
+            peer.session = null;
+        }
+    }
+
     /** Drops a session that the peer has rejected, unless a newer one has replaced it. */
     private void forget(NodeId server, ClientSession rejected) {
         Peer peer = peers.computeIfAbsent(server, key -> new Peer());
