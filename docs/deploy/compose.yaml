@@ -27,6 +27,9 @@ x-node: &node
     - --s3=0.0.0.0:9000
     - -D=node.s3.keys=/secrets/s3-keys
     - -D=node.s3.insecure=true
+  environment:
+    # When the heap is full, Java exits with 3, and the container restarts.
+    JDK_JAVA_OPTIONS: -XX:+ExitOnOutOfMemoryError
   depends_on:
     secrets:
       condition: service_completed_successfully

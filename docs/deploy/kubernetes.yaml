@@ -124,8 +124,9 @@ spec:
             - name: FILEREPLICATION_DIR
               value: /raft/node
             # By default, Java caches the address of a name for 30 s, but a restarted pod has a new address.
+            # When the heap is full, Java exits with 3, and the container restarts.
             - name: JDK_JAVA_OPTIONS
-              value: -XX:MaxRAMPercentage=50 -Dsun.net.inetaddr.ttl=5
+              value: -XX:MaxRAMPercentage=50 -XX:+ExitOnOutOfMemoryError -Dsun.net.inetaddr.ttl=5
           ports:
             - name: http
               containerPort: 8470

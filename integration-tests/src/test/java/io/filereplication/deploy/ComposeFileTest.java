@@ -28,6 +28,12 @@ class ComposeFileTest {
                 .containsOnly(version);
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"file-replication.service", "docker.md", "compose.yaml", "kubernetes.yaml"})
+    void aFullHeapEndsTheNode(String file) {
+        assertThat(DEPLOY.resolve(file)).content().containsPattern("(?m)^[^#\\n]*-XX:\\+ExitOnOutOfMemoryError");
+    }
+
     @Test
     void eachNodeFindsItselfInTheListAndHasItsOwnVolume() throws IOException {
         for (String node : NODES) {
