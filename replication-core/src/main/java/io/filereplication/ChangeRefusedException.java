@@ -3,7 +3,14 @@ package io.filereplication;
 import java.io.IOException;
 import java.util.Map;
 
-/** The change was rejected. It had no effect and never will have one. */
+/**
+ * The change was rejected. It had no effect and never will have one.
+ *
+ * <p>Calls that only wait, such as {@link FileReplication#awaitCopies}, fail with this type too if the node is closed
+ * or has left the group. Then only the wait has ended, and an earlier put stands. So after
+ * {@code putAsync(...).thenCompose(entry -> awaitCopies(...))} has failed with this exception, the file may be
+ * registered.
+ */
 public final class ChangeRefusedException extends IOException {
     private static final long serialVersionUID = 1L;
 

@@ -31,7 +31,7 @@ import org.jspecify.annotations.Nullable;
  *   <li><b>The call ends.</b> A call with a timeout keeps trying for that long, and no longer. A future without one
  *       completes when the node closes, at the latest.
  *   <li><b>A call that can never succeed fails at once,</b> and names the cause: this node is closed, is drained, has
- *       learned that it is no longer a member and does not join again, or has removed the group.
+ *       learned that it is not a member or has lost its log, and does not join by itself, or has removed the group.
  *   <li><b>A write that was never sent says that it had no effect,</b> with {@link ChangeRefusedException} or
  *       {@link TooFewCopiesException}. It fails with {@link OutcomeUnknownException} only if the log may have the
  *       change. If the node closes before it knows more, {@link OutcomeUnknownException#later} fails, and says how to
@@ -285,8 +285,8 @@ public interface FileReplication {
      * Completes when {@code copies} voters hold the file durably. They may not have published it yet. Fails with
      * {@link java.util.concurrent.TimeoutException} after {@code timeout}, and with {@link TooFewCopiesException} if
      * too few voters want the file. A node that is closed or has left the group fails it with
-     * {@link ChangeRefusedException}. If the file is deleted or replaced, the call waits for a member only as long as a
-     * put does.
+     * {@link ChangeRefusedException}. After any failure, the earlier put stands. If the file is deleted or replaced,
+     * the call waits for a member only as long as a put does.
      *
      * @param copies 0 or less means a majority
      */

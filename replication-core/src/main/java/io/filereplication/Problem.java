@@ -47,6 +47,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         LOG_LOST("replace-a-node-that-lost-its-raft-directory"),
         LOG_UNWRITABLE("a-node-exits-by-itself"),
         RAFT_STOPPED("a-node-exits-by-itself"),
+        WORKER_STOPPED("a-node-exits-by-itself"),
         AWAITING_GROUP("a-node-waits-for-its-group"),
         AWAITING_LEADER("a-node-waits-for-its-group"),
         JOINING("a-node-waits-for-its-group"),

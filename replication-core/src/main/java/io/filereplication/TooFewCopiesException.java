@@ -4,17 +4,33 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.stream.Collectors;
 
-/** The write quorum was not reached: too few voters can hold a file. Nothing was registered. */
+/**
+ * The write quorum was not reached: too few voters can hold a file. Nothing was registered. If
+ * {@link FileReplication#awaitCopies} fails with this exception, the earlier put stands.
+ */
 public final class TooFewCopiesException extends IOException {
     private static final long serialVersionUID = 1L;
 
+    private final transient String shortage;
     private final transient Map<NodeId, String> reasons;
 
     public TooFewCopiesException(FilePath path, int needed, int had, Map<NodeId, String> reasons) {
-        super(path + " needs " + needed + " copies on voters, but only " + had + " can be made"
-                + text(reasons)
-                + ". Nothing was registered. Put the file again when the members are back, or ask for fewer copies");
+        this(
+                path + " needs " + needed + " copies on voters, but only " + had + " can be made" + text(reasons),
+                "Nothing was registered. Put the file again when the members are back, or ask for fewer copies",
+                reasons);
+    }
+
+    private TooFewCopiesException(String shortage, String outcome, Map<NodeId, String> reasons) {
+        super(shortage + ". " + outcome);
+        this.shortage = shortage;
         this.reasons = Map.copyOf(reasons);
+    }
+
+    /** Returns this failure as {@link FileReplication#awaitCopies} reports it. */
+    @Internal
+    public TooFewCopiesException afterPut() {
+        return new TooFewCopiesException(shortage, "The earlier put stands", reasons);
     }
 
     private static String text(Map<NodeId, String> reasons) {

@@ -13,6 +13,7 @@ import io.filereplication.FollowedViews;
 import io.filereplication.Lsn;
 import io.filereplication.OpenFile;
 import io.filereplication.StorageException;
+import io.filereplication.TooFewCopiesException;
 import io.filereplication.log.NodeLog;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.ManifestStatistics;
@@ -35,6 +36,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -224,7 +226,30 @@ public final class LocalFileReplication extends Writes {
         CompletableFuture<Long> held =
                 node.writeQuorum().holdUntilCancelled(file.trusting(), copies, isHere, () -> !isGone(entry));
         trackWait(held, held::completeExceptionally);
-        return node.callbacks().handOver(node.scheduler().orTimeout(held, timeout), round -> entry);
+        CompletableFuture<Long> explained = new CompletableFuture<>();
+        var unused = node.scheduler()
+                .orTimeout(held, timeout)
+                .handle((round, failure) -> failure == null
+                        ? explained.complete(round)
+                        : explained.completeExceptionally(ofWait(entry, failure)));
+        unused = explained.handle((round, failure) -> held.cancel(false));
+        return node.callbacks().handOver(explained, round -> entry);
+    }
+
+    /** These types suggest that a change had no effect, so the message must tell what has failed. */
+    private static Throwable ofWait(FileEntry entry, Throwable failure) {
+        if (failure instanceof TooFewCopiesException few) {
+            return few.afterPut();
+        }
+        if (!(failure instanceof ChangeRefusedException why)) {
+            return failure;
+        }
+        return new ChangeRefusedException(
+                        why.reason(),
+                        "The earlier put stands, but this node cannot wait for the copies of " + entry.path() + ". "
+                                + why.getMessage(),
+                        Map.of())
+                .initCause(why.getCause());
     }
 
     private boolean isGone(FileEntry entry) {

@@ -64,12 +64,14 @@ public final class PendingRemovals {
                 && (registered == null || !registered.hasContentOf(entry));
     }
 
-    /** Returns true if no file is pending any more, or if none has lost its path for 10 s. */
+    /**
+     * Returns true if no file is pending any more, if none has lost its path for 10 s, or if the node rejects calls.
+     */
     public boolean isOver() {
         if (pending.removeIf(entry -> !isPending(entry))) {
             deadline = new Deadline(node.scheduler(), TIMEOUT);
         }
-        return pending.isEmpty() || deadline.isOver();
+        return pending.isEmpty() || deadline.isOver() || node.writer().refusal().isPresent();
     }
 
     /** The files that had their path at the last {@link #isOver}. */

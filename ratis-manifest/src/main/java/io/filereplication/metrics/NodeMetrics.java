@@ -10,12 +10,16 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import org.apache.ratis.protocol.RaftGroupMemberId;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The metrics of all groups of a server: those with files, and those of which only the snapshots are shipped. Uses no
  * class of Micrometer, so it loads without that library. Thread-safe.
  */
 public final class NodeMetrics implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(NodeMetrics.class);
+
     private final Scheduler scheduler;
     private final Map<RaftGroupMemberId, Source> withFiles = new ConcurrentHashMap<>();
     private final Map<RaftGroupMemberId, Source> withoutFiles = new ConcurrentHashMap<>();
@@ -91,12 +95,20 @@ public final class NodeMetrics implements AutoCloseable {
             isOpen = export.update(sources());
         } finally {
             if (isOpen) {
-                scheduler.executeAfter(GroupMetrics.INTERVAL, () -> update(registry, export));
+                scheduler.executeAfter(GroupMetrics.INTERVAL, () -> updateAgain(registry, export));
             } else {
                 synchronized (this) {
                     exports.remove(registry);
                 }
             }
+        }
+    }
+
+    private void updateAgain(Object registry, Export export) {
+        try {
+            update(registry, export);
+        } catch (LinkageError | AssertionError e) { // the application's registry must not make the node need a restart
+            LOG.error("The registry {} has failed", registry, e);
         }
     }
 

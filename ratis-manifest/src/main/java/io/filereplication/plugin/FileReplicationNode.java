@@ -61,7 +61,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>{@link Builder#build()} checks all settings and opens the storage. {@link #start()} listens and begins to work. If
  * either fails, nothing stays running. Thread-safe: if two threads start or close the node at once, the second waits
- * for the first.
+ * for the first. {@link #close()} waits at most 30 s for a start, and not at all while the JVM exits.
  */
 public final class FileReplicationNode implements AutoCloseable {
     private final NodeServer running;

@@ -153,6 +153,9 @@ public final class FileReplicationServer implements AutoCloseable {
      * and are closed. It waits at most 30 s longer for the rest of the server. The wait for the state machines also
      * ends after 30 s if the thread is interrupted, if a state machine makes the call, or if another call is closing
      * the server.
+     *
+     * <p>Waits at most 30 s for a running {@link #start()}, which then closes the server when it ends. A shutdown hook
+     * does not wait for it.
      */
     @Override
     public void close() {

@@ -8,6 +8,7 @@ import io.filereplication.pull.Puller;
 import io.filereplication.serve.FileServer;
 import io.filereplication.stream.DataStreamServing;
 import io.filereplication.write.Writer;
+import io.filereplication.write.Writes;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
@@ -24,6 +25,7 @@ final class GroupLifecycle {
     private final GroupRaft raft;
     private final Participation participation;
     private final Writer writer;
+    private final Writes calls;
     private final Puller puller;
     private final FileServer fileServer;
     private final GroupMetrics metrics;
@@ -49,6 +51,7 @@ final class GroupLifecycle {
         this.raft = raft;
         this.participation = raft.participation;
         this.writer = raft.writer;
+        this.calls = files.replication;
         this.puller = files.puller;
         this.fileServer = files.fileServer;
         this.metrics = status.metrics;
@@ -112,6 +115,7 @@ final class GroupLifecycle {
                 "A newer process of this node has taken over: stop this process. Two processes must not share a node id");
         status.addProblemSource(() -> Optional.of(replaced));
         stopServing();
+        calls.abortCalls(); // first, or they would only report that the puller has closed
         puller.close();
     }
 

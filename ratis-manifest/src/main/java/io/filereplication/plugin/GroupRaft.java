@@ -139,6 +139,7 @@ final class GroupRaft {
                 this::exclusion,
                 this::isJoining,
                 participation::isRemoved,
+                node.workerFailure,
                 context.scheduler());
         health = new NodeHealth(
                 () -> ratis.problem().isEmpty() && manifest.stopped() == null, writer::stalledFor, context.scheduler());
@@ -203,7 +204,7 @@ final class GroupRaft {
             case FILE_GROUP_REMOVED -> true;
             case REMOVED -> participation.wasOpened() && !isReturning(); // the plugin gets a group before the server
             case RAFT_STOPPED -> context.opened() != null && context.running() == null; // and not still starting
-            default -> false;
+            default -> problem.equals(participation.standing().problem()); // the group has rejected this node
         });
     }
 

@@ -9,7 +9,6 @@ import io.filereplication.membership.MembershipReport;
 import io.filereplication.membership.Standing;
 import io.filereplication.setup.ServerPorts;
 import io.filereplication.status.RaftHealth;
-import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.JvmExit;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -197,40 +196,34 @@ final class NodeServer {
         }
     }
 
-    /** Returns null if the node has been closed. */
-    private @Nullable Generation startNext(Generation former, Standing standing) throws IOException {
-        if (isClosed()) {
-            return null;
-        }
+    /** Throws {@link IllegalStateException} if the node has been closed. */
+    private Generation startNext(Generation former, Standing standing) throws IOException {
+        requireOpen();
         Generation next = Generation.build(former.plan().joining(standing));
-        Generation started = null;
         try {
             former.parts().manifest.passListenersTo(next.parts().manifest, former.ownListeners());
             group.moveTo(next.parts());
-            if (install(next)) {
-                start(next);
-                started = next;
-            }
-            return started;
-        } finally {
-            if (started == null) {
-                next.owned().close();
-            }
+            current = next;
+            requireOpen(); // close() may have found the former server
+            start(next);
+            return next;
+        } catch (Throwable e) {
+            next.owned().close();
+            throw e;
         }
     }
 
-    /** Returns false if {@link #close} has missed {@code next}. */
-    private synchronized boolean install(Generation next) {
-        current = next;
-        return !isClosed;
+    private void requireOpen() {
+        if (isClosed()) {
+            throw new IllegalStateException("it was closed");
+        }
     }
 
     private void reportFailure(Throwable failure) {
+        Problem stopped = Problem.Code.RAFT_STOPPED.problem("This node could not restart its server to join the group: "
+                + Reasons.of(failure) + ". Restart this node");
+        group.setNodeProblem(new RaftHealth.Problem(stopped.sentence(), true, stopped));
         if (!isClosed()) {
-            Problem stopped =
-                    Problem.Code.RAFT_STOPPED.problem("This node could not restart its server to join the group: "
-                            + Reasons.of(failure) + ". Restart this node");
-            group.setNodeProblem(new RaftHealth.Problem(stopped.sentence(), true, stopped));
             LOG.error("{}: {}", owned(), stopped, failure);
         }
     }
@@ -246,8 +239,6 @@ final class NodeServer {
             replacing = replacement;
         }
         owned().close();
-        var unused = Timeouts.completeAfter(OwnedServer.CLOSE_TIMEOUT, replacing.thenApply(done -> true), false)
-                .join();
-        group.setNodeProblem(null);
+        var unused = OwnedServer.await(replacing, OwnedServer.CLOSE_TIMEOUT);
     }
 }

@@ -43,7 +43,7 @@ final class OnDemandShipping {
 
     OnDemandShipping(SharedParts node, DataStreamServing serving) {
         this.node = node;
-        this.threads = new SharedThreads(node.self + "-checkpoints");
+        this.threads = new SharedThreads(node.self + "-checkpoints", node.workerFailure::recordIfOutOfMemory);
         this.serving = serving;
     }
 

@@ -3,6 +3,7 @@ package io.filereplication.plugin;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
 import io.filereplication.setup.LocalServer;
+import io.filereplication.time.Deadline;
 import io.filereplication.time.Timeouts;
 import io.filereplication.workaround.CacheEvictionFix;
 import io.filereplication.workaround.UnstartedServerFix;
@@ -53,7 +54,8 @@ final class OwnedServer {
 
     private final AtomicBoolean isClosing = new AtomicBoolean();
     private final CompletableFuture<Void> closed = new CompletableFuture<>();
-    private boolean isStarted;
+    /** Completes when the start has ended in any way. Null before the start. Guarded by this object. */
+    private @Nullable CompletableFuture<Void> start;
 
     /**
      * Builds the plugin and then the server, with the same id, properties and parameters.
@@ -147,29 +149,49 @@ final class OwnedServer {
      * Starts the server and the plugin between the two steps, unless they run already. Closes both if anything fails.
      */
     void start(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after) throws IOException {
-        try {
-            startOnce(before, after);
-        } catch (IOException | RuntimeException | Error e) {
-            close();
-            throw e;
+        CompletableFuture<Void> ended = new CompletableFuture<>();
+        CompletableFuture<Void> earlier = beginStart(ended);
+        if (earlier != null) {
+            earlier.join();
+            requireOpen();
+            return;
         }
+        boolean hasFailed = true;
+        try {
+            before.run();
+            requireDataPort();
+            startServer();
+            plugin.start(server);
+            after.run();
+            hasFailed = false;
+        } finally {
+            // In this order, so that a second start sees the failure, and the close does not wait for this start.
+            boolean mustClose = hasFailed && isClosing.compareAndSet(false, true);
+            ended.complete(null);
+            if (mustClose) {
+                closeNow(true);
+            } else if (hasFailed) {
+                close();
+            }
+        }
+        requireOpen();
     }
 
-    private synchronized void startOnce(CheckedRunnable<IOException> before, CheckedRunnable<IOException> after)
-            throws IOException {
+    /** Returns the earlier start, or null if {@code ended} stands for the first one. */
+    private synchronized @Nullable CompletableFuture<Void> beginStart(CompletableFuture<Void> ended) {
+        requireOpen();
+        CompletableFuture<Void> earlier = start;
+        if (earlier == null) {
+            start = ended;
+        }
+        return earlier;
+    }
+
+    private void requireOpen() {
         if (isClosing.get()) {
             throw new IllegalStateException(
                     "Node " + name + " is closed and cannot be started again: build another one");
         }
-        if (isStarted) {
-            return;
-        }
-        before.run();
-        requireDataPort();
-        startServer();
-        plugin.start(server);
-        after.run();
-        isStarted = true;
     }
 
     /**
@@ -203,22 +225,54 @@ final class OwnedServer {
     /**
      * Closes the plugin and the server. Waits for the application's groups without a limit, as Ratis does, because they
      * may be writing their last snapshots. Everything else gets {@link #CLOSE_TIMEOUT}. Idempotent.
+     *
+     * <p>Waits for a running start, because Ratis would open its port after the close. If that start is the caller or
+     * takes too long, it closes everything when it ends. While the JVM exits, the start may never end: Ratis calls
+     * {@code System.exit} if its port is taken, and that call waits for the hook that calls this method.
      */
     void close() {
         if (!isClosing.compareAndSet(false, true)) {
             // Some state machines close their server when they are closed, so the first call may be waiting for this
             // one.
             if (!isCalledByRatis()) {
-                var unused = awaitClosed(CLOSE_TIMEOUT);
+                var unused = await(closed, CLOSE_TIMEOUT);
             }
             return;
         }
-        if (application != null) {
+        CompletableFuture<Void> running = runningStart();
+        Deadline deadline = new Deadline(System::nanoTime, isCalledByRatis() ? Duration.ZERO : CLOSE_TIMEOUT);
+        while (!running.isDone() && !deadline.isOver() && !isJvmExiting()) {
+            var unused = await(running, CLOSE_POLL);
+        }
+        if (running.isDone() && application != null) {
             application.awaitDepartures();
         }
-        List<RaftServer.Division> awaited = closeInBackground();
+        if (running.isDone() || isJvmExiting()) {
+            closeNow(running.isDone());
+        } else {
+            LOG.warn("{}: is still starting, and closes when the start has ended", name);
+            var unused = running.thenRun(() -> closeNow(true));
+        }
+    }
+
+    private synchronized CompletableFuture<Void> runningStart() {
+        return start == null ? CompletableFuture.completedFuture(null) : start;
+    }
+
+    private static boolean isJvmExiting() {
+        try {
+            var unused = Runtime.getRuntime().removeShutdownHook(new Thread(() -> {})); // Java has no query
+            return false;
+        } catch (IllegalStateException e) {
+            return true;
+        }
+    }
+
+    /** {@code hasStartEnded} is false if a group may be stuck in its start, and so may never close. */
+    private void closeNow(boolean hasStartEnded) {
+        List<RaftServer.Division> awaited = closeInBackground(hasStartEnded && !isCalledByRatis());
         long deadlineNanos = System.nanoTime() + CLOSE_TIMEOUT.toNanos();
-        while (!awaitClosed(CLOSE_POLL)) {
+        while (!await(closed, CLOSE_POLL)) {
             if (awaited.stream().anyMatch(OwnedServer::isStillClosing)
                     && !Thread.currentThread().isInterrupted()) {
                 deadlineNanos = System.nanoTime() + CLOSE_TIMEOUT.toNanos();
@@ -230,13 +284,13 @@ final class OwnedServer {
     }
 
     /**
-     * Waits for a running start, and closes the plugin first, because a leader needs the server to hand over.
+     * Closes the plugin first, because a leader needs the server to hand over.
      *
      * @return the groups that the caller can wait for
      */
-    private synchronized List<RaftServer.Division> closeInBackground() {
+    private List<RaftServer.Division> closeInBackground(boolean mayWait) {
         plugin.close();
-        List<RaftServer.Division> awaited = isCalledByRatis()
+        List<RaftServer.Division> awaited = !mayWait
                 ? List.of()
                 : applicationGroupIds().stream()
                         .flatMap(id -> Stream.ofNullable(LocalServer.division(server, id)))
@@ -260,8 +314,8 @@ final class OwnedServer {
     }
 
     /** Returns false after the timeout. Ignores an interrupt, and keeps it. */
-    private boolean awaitClosed(Duration timeout) {
-        return Timeouts.completeAfter(timeout, closed.thenApply(done -> true), false)
+    static boolean await(CompletableFuture<?> event, Duration timeout) {
+        return Timeouts.completeAfter(timeout, event.thenApply(done -> true), false)
                 .join();
     }
 

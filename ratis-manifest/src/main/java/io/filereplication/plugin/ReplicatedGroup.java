@@ -445,7 +445,8 @@ public final class ReplicatedGroup {
 
     /**
      * The reason why Ratis does not work for this group on this node, and if a restart helps. Also reports a storage
-     * root that has vanished.
+     * root that has vanished, and an {@link Error} that has hit one of the library's workers, such as a full heap. A
+     * callback that fails does not count, and neither does a lack of threads.
      */
     public Optional<RaftHealth.Problem> raftProblem() {
         GroupRaft raft = parts.raft; // first, because the node's problem lasts until new parts have started

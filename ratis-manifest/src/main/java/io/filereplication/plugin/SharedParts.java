@@ -15,6 +15,7 @@ import io.filereplication.time.BandwidthLimits;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SharedThreads;
 import io.filereplication.time.ThreadScheduler;
+import io.filereplication.time.WorkerFailure;
 import io.filereplication.time.WorkerPool;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
@@ -64,6 +65,7 @@ final class SharedParts implements AutoCloseable {
     /** The threads that run the application's code. Closing neither interrupts them nor waits for them. */
     final WorkerPool applicationThreads;
 
+    final WorkerFailure workerFailure = new WorkerFailure();
     final NodeMetrics metrics;
     final PortProbes portProbes;
     final StaleConnectionFix staleConnections;
@@ -91,13 +93,13 @@ final class SharedParts implements AutoCloseable {
         this.parameters = ServerPorts.forClients(properties, parameters);
         this.settings = settings;
         this.secrets = secrets;
-        groupThreads = new SharedThreads(self + "-groups");
-        applicationThreads = new WorkerPool(self + "-callbacks");
+        groupThreads = new SharedThreads(self + "-groups", workerFailure::record);
+        applicationThreads = new WorkerPool(self + "-callbacks", workerFailure::record);
         // These threads send keep-alives to waiting peers. A peer that does not read can block such a thread,
         // so there is one for each transfer.
         int transfers = settings.serve().maxTransfers() + settings.serve().maxSmallTransfers();
-        scheduler = new ThreadScheduler(self + "-serve", transfers);
-        secretsThread = new ThreadScheduler(self + "-secrets", 1);
+        scheduler = new ThreadScheduler(self + "-serve", transfers, workerFailure);
+        secretsThread = new ThreadScheduler(self + "-secrets", 1, workerFailure);
         responders = newResponders(self + "-answer-", ServeCapacity.threads(settings.serve()));
         try {
             incoming = new BandwidthLimits<>(scheduler);

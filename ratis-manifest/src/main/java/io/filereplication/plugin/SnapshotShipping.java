@@ -64,7 +64,7 @@ final class SnapshotShipping {
         this.node = node;
         this.applications = applications;
         this.shipsApplications = shipsApplications;
-        this.threads = new SharedThreads(node.self + "-snapshots");
+        this.threads = new SharedThreads(node.self + "-snapshots", node.workerFailure::recordIfOutOfMemory);
         this.serving = serving;
         this.onServer = onServer;
     }

@@ -13,6 +13,7 @@ import java.util.function.Consumer;
 public final class Rules {
     private static final List<Rule<?>> ALL = List.of(
             requirement(ServerSettings.class, ServerSettings::hasBouncyCastle),
+            requirement(ServerSettings.class, ServerSettings::hasMetrics),
             requirement(ServerSettings.class, ServerSettings::hasDataStream),
             requirement(ServerSettings.class, ServerSettings::confirmsOnlyStoredEntries),
             requirement(ServerSettings.class, ServerSettings::hasDistinctPorts),

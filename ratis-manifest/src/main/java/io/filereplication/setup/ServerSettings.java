@@ -5,10 +5,12 @@ import io.filereplication.tls.SecretTls;
 import io.filereplication.workaround.AppendEntriesFix;
 import io.filereplication.workaround.SnapshotChunkFix;
 import java.util.List;
+import java.util.ServiceConfigurationError;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.datastream.SupportedDataStreamType;
+import org.apache.ratis.metrics.MetricRegistries;
 import org.apache.ratis.server.RaftServerConfigKeys;
 
 /**
@@ -34,6 +36,18 @@ public record ServerSettings(
             throw new IllegalStateException(
                     "File replication needs Bouncy Castle, also without TLS (" + e
                             + "): put bcprov-jdk18on on the class path. Beside bc-fips, shade it together with this library",
+                    e);
+        }
+    }
+
+    /** Checks that Ratis finds an implementation of its metrics. Otherwise its server fails without a hint. */
+    void hasMetrics() {
+        try {
+            var unused = MetricRegistries.global();
+        } catch (LinkageError | ServiceConfigurationError e) {
+            throw new IllegalStateException(
+                    "Ratis needs an implementation of its metrics, and none can be loaded: add the dependency"
+                            + " org.apache.ratis:ratis-metrics-default:" + RatisVersion.TESTED + ", or another one",
                     e);
         }
     }

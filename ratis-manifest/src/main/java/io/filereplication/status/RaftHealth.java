@@ -3,6 +3,7 @@ package io.filereplication.status;
 import io.filereplication.Problem.Code;
 import io.filereplication.log.Reasons;
 import io.filereplication.time.Ticker;
+import io.filereplication.time.WorkerFailure;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;
@@ -48,6 +49,7 @@ public final class RaftHealth {
     private final Supplier<Optional<io.filereplication.Problem>> exclusion;
     private final BooleanSupplier isJoining;
     private final BooleanSupplier isRemoved;
+    private final WorkerFailure workers;
 
     /** Creates an instance for a node that learns of its removal only from its own log. */
     public RaftHealth(
@@ -56,7 +58,7 @@ public final class RaftHealth {
             Supplier<Optional<io.filereplication.Problem>> exclusion,
             BooleanSupplier isJoining,
             Ticker time) {
-        this(group, server, exclusion, isJoining, () -> false, time);
+        this(group, server, exclusion, isJoining, () -> false, new WorkerFailure(), time);
     }
 
     /**
@@ -71,8 +73,10 @@ public final class RaftHealth {
             Supplier<Optional<io.filereplication.Problem>> exclusion,
             BooleanSupplier isJoining,
             BooleanSupplier isRemoved,
+            WorkerFailure workers,
             Ticker time) {
         this.isRemoved = isRemoved;
+        this.workers = workers;
         this.exclusion = exclusion;
         this.isJoining = isJoining;
         this.group = group;
@@ -105,6 +109,13 @@ public final class RaftHealth {
 
     /** The most serious current problem. */
     public Optional<Problem> problem() {
+        Optional<Error> error = workers.get();
+        if (error.isPresent()) {
+            return found(
+                    Code.WORKER_STOPPED.problem("A worker has failed with " + error.get()
+                            + ", so a part of this node may have stopped: restart this node"),
+                    true);
+        }
         // A removed member that joins again still has an election timer. Ratis closes the group if that timer fires.
         if (isJoining.getAsBoolean() && isGroupClosed()) {
             return needsRestart("Ratis has closed the group before this node was a member of it."

@@ -275,7 +275,8 @@ public abstract class Writes implements FileReplication, AutoCloseable {
         return node.writer().opened().isDone() && !node.writer().opened().isCompletedExceptionally();
     }
 
-    private void abortCalls() {
+    /** Fails the unfinished calls if the node rejects calls. Blocks, because a change that fails deletes its files. */
+    public void abortCalls() {
         node.writer().refusal().ifPresent(why -> {
             pending.abort(why);
             waits.abort(why);

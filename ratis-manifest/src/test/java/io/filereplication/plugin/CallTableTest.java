@@ -17,10 +17,16 @@ import io.filereplication.FollowedViews;
 import io.filereplication.Internal;
 import io.filereplication.Lsn;
 import io.filereplication.ManifestListener;
+import io.filereplication.NodeId;
 import io.filereplication.OutcomeUnknownException;
+import io.filereplication.Problem.Code;
 import io.filereplication.TooFewCopiesException;
 import io.filereplication.client.InMemoryFileReplication;
+import io.filereplication.ids.RaftIds;
+import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
+import io.filereplication.manifest.LogEntries;
+import io.filereplication.membership.Joining;
 import io.filereplication.node.control.Advice;
 import io.filereplication.plugin.CallRows.Arguments;
 import io.filereplication.plugin.CallRows.Needs;
@@ -40,20 +46,26 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.function.CheckedRunnable;
 import org.awaitility.core.ThrowingRunnable;
@@ -97,6 +109,15 @@ class CallTableTest {
         DRAINED(Outlook.WORKING, "drained", Needs.LOG),
         NOT_BOOTSTRAPPED(Outlook.WAITING, "", Needs.DISK),
         WITHOUT_QUORUM(Outlook.WAITING, "", Needs.FILE),
+        JOINING(Outlook.WAITING, "", Needs.DISK),
+        /** The node was removed while it was down, and joins again with its old log. */
+        RETURNING(Outlook.WAITING, "", Needs.DISK),
+        NEVER_ADDED(Outlook.HOPELESS, "not one of its members|not a member|needs 2 copies", Needs.DISK),
+        LOG_LOST(Outlook.HOPELESS, "lost its log|not a member|needs 2 copies", Needs.DISK),
+        LOG_DAMAGED(Outlook.HOPELESS, "lost a part of its log|not a member|needs 2 copies", Needs.DISK),
+        WRONG_ROLE(Outlook.HOPELESS, "as a listener|not a member|needs 2 copies", Needs.DISK),
+        /** A newer process with this node's id has written to the log. */
+        REPLACED(Outlook.HOPELESS, "newer process", Needs.DISK),
         /** The remaining group is also too small for {@code awaitCopies}. */
         REMOVED(Outlook.HOPELESS, "not a member|removed|needs 2 copies", Needs.FILE),
         GROUP_REMOVED(Outlook.HOPELESS, "closed|removed|not a member|needs 2 copies", null),
@@ -122,7 +143,7 @@ class CallTableTest {
     Path directory;
 
     private final RaftGroupId id = RaftGroupId.randomId();
-    private final List<FileReplicationServer> servers = new ArrayList<>();
+    private final List<AutoCloseable> servers = new ArrayList<>();
     private final List<Cell> cells = new ArrayList<>();
     private final List<String> faults = new CopyOnWriteArrayList<>();
     private EmbeddedMember first;
@@ -131,6 +152,7 @@ class CallTableTest {
     private FileReplicationServer n2;
     private State state;
     private Subject subject;
+    private boolean hasFiles;
 
     @BeforeEach
     void createMembers() throws IOException {
@@ -144,7 +166,7 @@ class CallTableTest {
         if (subject != null) {
             subject.views().close();
         }
-        servers.parallelStream().forEach(FileReplicationServer::close);
+        servers.parallelStream().forEach(Closer::closeQuietly);
         assertThat(String.join("\n", faults)).isEmpty();
     }
 
@@ -283,6 +305,96 @@ class CallTableTest {
         callAround(n1::close);
     }
 
+    /** The calls before this state outlast the node's first server. */
+    @Test
+    @Tag("slow")
+    void joiningNode() throws Exception {
+        state = State.JOINING;
+        startNode(node(second, second));
+        FileReplicationNode node = buildJoining();
+        RaftServer rejected = node.server();
+        prepareNode(node);
+        callAround(() -> {
+            check(cell -> cell.isBefore && cell.row.needs() == Needs.DISK); // an open change would fail
+            node.start();
+            await().atMost(BOUND).until(() -> !node.server().equals(rejected) && isJoining(node));
+        });
+    }
+
+    @Test
+    @Tag("slow")
+    void returningNode() throws Exception {
+        state = State.RETURNING;
+        FileReplicationNode staying = startNodesAndStopTheFirst();
+        retry(() -> staying.group().changeMembers().remove(first.peer().getId(), BOUND));
+        FileReplicationNode node = buildJoining();
+        prepareNode(node);
+        callAround(() -> {
+            node.start();
+            await().atMost(BOUND).until(() -> isJoining(node));
+        });
+    }
+
+    @Test
+    @Tag("slow")
+    void neverAdded() throws Exception {
+        state = State.NEVER_ADDED;
+        startNode(node(second, second));
+        callAroundRejection(node(first, first, second), Code.NOT_A_MEMBER);
+    }
+
+    @Test
+    @Tag("slow")
+    void logLost() throws Exception {
+        state = State.LOG_LOST;
+        startNodesAndStopTheFirst();
+        callAroundRejection(node(first, first, second).setRaftDirectory(directory.resolve("empty")), Code.LOG_LOST);
+    }
+
+    @Test
+    @Tag("slow")
+    void logDamaged() throws Exception {
+        state = State.LOG_DAMAGED;
+        startNodesAndStopTheFirst();
+        Path log = first.raft().resolve(id.getUuid().toString()).resolve("current");
+        try (Stream<Path> files = Files.list(log)) {
+            for (Path file : files.filter(each -> !each.endsWith("raft-meta")).toList()) {
+                Files.delete(file);
+            }
+        }
+        callAroundRejection(node(first, first), Code.LOG_DAMAGED);
+    }
+
+    /** The group has bootstrapped with n1 as a voter, and n1 then starts for the first time, as a listener. */
+    @Test
+    @Tag("slow")
+    void wrongRole() throws Exception {
+        state = State.WRONG_ROLE;
+        EmbeddedMember third = EmbeddedMember.of("n3", directory);
+        build(node(third, first, second, third).setBootstrapTimeout(NODE_TIMEOUT))
+                .start();
+        startNode(node(second, first, second, third).setBootstrapTimeout(NODE_TIMEOUT));
+        RaftPeer listener = RaftPeer.newBuilder(first.peer())
+                .setStartupRole(RaftPeerRole.LISTENER)
+                .build();
+        callAroundRejection(
+                node(first).setPeer(listener).setAddresses(List.of(second.peer(), third.peer())), Code.ROLE_DIFFERS);
+    }
+
+    @Test
+    @Tag("slow")
+    void replacedByANewerProcess() throws Exception {
+        startGroup(State.REPLACED);
+        NodeId self = RaftIds.nodeId(first.peer());
+        GroupParts other = n2.group(id).parts();
+        ByteString opening = LogEntries.open(
+                self, UUID.randomUUID(), other.manifest.session(self).epoch());
+        callAround(() -> {
+            retry(() -> other.raft.client.log(other.context::leader, () -> null).propose(opening));
+            awaitRefusal();
+        });
+    }
+
     /** In the columns, it depends on chance if a log entry is in flight when the state begins. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
@@ -341,17 +453,95 @@ class CallTableTest {
     // The cluster.
 
     private FileReplicationServer build(EmbeddedMember member) throws IOException {
-        Duration timeout = state.outlook == Outlook.WAITING ? NODE_TIMEOUT : ENDLESS;
-        Parameters parameters = new Parameters();
-        parameters.put(WriterSettings.TIMEOUT_PARAMETER, timeout, Duration.class);
-        RaftProperties properties = member.properties();
-        properties.set(FileReplicationConfigKeys.Fetch.PROGRESS_TIMEOUT_KEY, timeout.toSeconds() + "s");
         FileReplicationServer server = member.builder(RaftGroup.valueOf(id, first.peer(), second.peer()))
-                .setProperties(properties)
-                .setParameters(parameters)
+                .setProperties(properties(member))
+                .setParameters(parameters())
                 .build();
         servers.add(server);
         return server;
+    }
+
+    private Duration nodeTimeout() {
+        return state.outlook == Outlook.WAITING ? NODE_TIMEOUT : ENDLESS;
+    }
+
+    private Parameters parameters() {
+        Parameters parameters = new Parameters();
+        parameters.put(WriterSettings.TIMEOUT_PARAMETER, nodeTimeout(), Duration.class);
+        return parameters;
+    }
+
+    private RaftProperties properties(EmbeddedMember member) {
+        RaftProperties properties = member.properties();
+        properties.set(
+                FileReplicationConfigKeys.Fetch.PROGRESS_TIMEOUT_KEY,
+                nodeTimeout().toSeconds() + "s");
+        return properties;
+    }
+
+    private RaftProperties nodeProperties(EmbeddedMember member) {
+        RaftProperties properties = properties(member);
+        properties.unset(RaftServerConfigKeys.STORAGE_DIR_KEY);
+        return properties;
+    }
+
+    private FileReplicationNode.Builder node(EmbeddedMember member, EmbeddedMember... listed) throws IOException {
+        return member.nodeBuilder(RaftGroup.valueOf(
+                        id, Stream.of(listed).map(EmbeddedMember::peer).toList()))
+                .setProperties(nodeProperties(member))
+                .setParameters(parameters());
+    }
+
+    /** Builds n1 as a node that keeps joining, because the members cannot confirm its secret. */
+    private FileReplicationNode buildJoining() throws IOException {
+        return build(node(first, first, second).setJoining(true).setClusterName("other"));
+    }
+
+    private FileReplicationNode build(FileReplicationNode.Builder builder) throws IOException {
+        FileReplicationNode node = builder.build();
+        servers.add(node);
+        return node;
+    }
+
+    private FileReplicationNode startNode(FileReplicationNode.Builder builder) throws IOException {
+        FileReplicationNode node = build(builder);
+        node.start();
+        await().atMost(BOUND).until(node.group()::fullyCaughtUp);
+        return node;
+    }
+
+    /** Returns n2. With a third voter, the group keeps its leader. */
+    private FileReplicationNode startNodesAndStopTheFirst() throws IOException {
+        EmbeddedMember third = EmbeddedMember.of("n3", directory);
+        build(node(third, first, second, third)).start();
+        try (FileReplicationNode leaving = build(node(first, first, second, third))) {
+            leaving.start();
+            FileReplicationNode staying = startNode(node(second, first, second, third));
+            Path source = Files.writeString(directory.resolve("earlier"), "earlier");
+            retry(() -> leaving.files().put(FilePath.of("earlier"), source, NONE));
+            return staying;
+        }
+    }
+
+    private static boolean isJoining(FileReplicationNode node) {
+        Joining joining = node.group().parts().raft.report.joining();
+        return joining != null && joining.problem().isPresent();
+    }
+
+    private void callAroundRejection(FileReplicationNode.Builder builder, Code code) throws Exception {
+        FileReplicationNode node = build(builder);
+        prepareNode(node);
+        callAround(() -> {
+            node.start();
+            await().atMost(BOUND).until(() -> node.refused().isPresent());
+            assertThat(node.refused().orElseThrow().details().code()).isEqualTo(code);
+            awaitRefusal();
+        });
+    }
+
+    private void prepareNode(FileReplicationNode node) throws Exception {
+        prepare(node.files(), node.group());
+        cells.removeIf(cell -> cell.row.methods().contains("awaitRemoved")); // only for files beside a group
     }
 
     private void startGroup(State column) throws Exception {
@@ -401,7 +591,8 @@ class CallTableTest {
         }
         FileEntry file = CallRows.unapplied(FILE);
         DeletedFile deleted = new DeletedFile(CallRows.unapplied(DELETED), Instant.EPOCH);
-        if (state != State.NOT_BOOTSTRAPPED) {
+        hasFiles = n2 != null || group == null;
+        if (hasFiles) {
             retry(() -> putFirstFiles(files, source));
             retry(() -> files.delete(DELETED));
             file = files.awaitLocal(FILE, BOUND).get();
@@ -537,13 +728,19 @@ class CallTableTest {
         private void checkFailure() {
             if (mayWait()) {
                 require(hasUsedTimeout || !row.hasTimeout(), "rule 1: it gave up early");
-            } else {
+            } else if (!readsAbsentFile()) {
                 // Newer versions of Java wrap a CancellationException.
                 String message = Reasons.of(failure) + " " + Reasons.ofRoot(failure);
                 require(
                         state.cause.matcher(message).find()
                                 && !BLAME.matcher(message).find(),
                         "rule 2: wrong cause");
+            }
+            if (row.methods().contains("awaitCopies") && !(failure instanceof TimeoutException)) {
+                String message = Reasons.of(failure);
+                require(
+                        message.contains("earlier put stands") && !message.contains("Nothing was"),
+                        "it does not say that the put stands");
             }
             if (later != null) {
                 // No put gets its second copy before the state begins.
@@ -554,6 +751,14 @@ class CallTableTest {
                         failure instanceof ChangeRefusedException || failure instanceof TooFewCopiesException,
                         "rule 3: it does not say that it had no effect");
             }
+        }
+
+        /** A node that has never got into its group has no file, and these calls say so without waiting. */
+        private boolean readsAbsentFile() {
+            return !hasFiles
+                    && (row.methods().contains(".open(")
+                            || row.methods().contains("DeletedFile")
+                            || (isBefore && row.methods().contains("view(String,Path)")));
         }
 
         /** Call this after the node has closed. */

@@ -340,13 +340,9 @@ class ConfiguredNodeTest {
     }
 
     private FileReplicationNode.Builder withPeer(EmbeddedMember member) throws IOException {
-        return FileReplicationNode.newBuilder()
-                .setPeer(member.peer())
-                .setGroup(RaftGroup.valueOf(NodeSettings.groupId("files"), n1.peer(), n2.peer()))
+        return member.nodeBuilder(RaftGroup.valueOf(NodeSettings.groupId("files"), n1.peer(), n2.peer()))
                 .setJoining(true)
-                .setStorageRoot(member.data().resolve("files"))
-                .setRaftDirectory(member.data().resolve("raft"))
-                .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")));
+                .setRaftDirectory(member.data().resolve("raft"));
     }
 
     private static FileReplicationNode.Builder joiningNode(EmbeddedMember self, List<EmbeddedMember> all) {

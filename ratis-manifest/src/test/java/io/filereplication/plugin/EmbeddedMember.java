@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.testing.FreePorts;
+import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -55,6 +56,16 @@ public record EmbeddedMember(RaftPeer peer, Path data, Path raft) {
                 .setProperties(properties())
                 .setStateMachineRegistry(id -> new BaseStateMachine())
                 .setFiles(data, dataPort());
+    }
+
+    /** A builder of a complete node with this member's addresses and directories. */
+    public FileReplicationNode.Builder nodeBuilder(RaftGroup group) throws IOException {
+        return FileReplicationNode.newBuilder()
+                .setPeer(peer)
+                .setGroup(group)
+                .setStorageRoot(data.resolve("files"))
+                .setRaftDirectory(raft)
+                .setSecrets(ClusterSecrets.fromFile(data.resolve("secret")));
     }
 
     public FileReplicationServer.Builder builder(RaftGroup group) {

@@ -162,6 +162,18 @@ class OtherClassPathTest {
     }
 
     @Test
+    void withoutAnImplementationOfRatisMetricsTheBuildNamesTheDependency(@TempDir Path directory) {
+        ClassLoader loader = new OtherClassPath("org.apache.ratis.metrics.impl.");
+
+        // Java throws another error once the initialization of a class has failed.
+        for (int attempt = 0; attempt < 2; attempt++) {
+            assertThatIllegalStateException()
+                    .isThrownBy(() -> runProgram(loader, directory))
+                    .withMessageContaining("org.apache.ratis:ratis-metrics-default");
+        }
+    }
+
+    @Test
     void ourOwnRatisHasEveryMember() {
         assertThat(PrivateAccess.problems()).isEmpty();
     }

@@ -8,7 +8,6 @@ import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.FollowedViews;
 import io.filereplication.Problem;
-import io.filereplication.wire.ClusterSecrets;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -90,13 +89,8 @@ class ReturningNodeTest {
     }
 
     private FileReplicationNode start(EmbeddedMember member, boolean joins) throws IOException {
-        FileReplicationNode node = FileReplicationNode.newBuilder()
-                .setPeer(member.peer())
-                .setGroup(RaftGroup.valueOf(id, first.peer(), second.peer()))
+        FileReplicationNode node = member.nodeBuilder(RaftGroup.valueOf(id, first.peer(), second.peer()))
                 .setJoining(joins)
-                .setStorageRoot(member.data().resolve("files"))
-                .setRaftDirectory(member.raft())
-                .setSecrets(ClusterSecrets.fromFile(member.data().resolve("secret")))
                 .build();
         started.add(node);
         node.start();

@@ -1,8 +1,12 @@
 package io.filereplication.time;
 
 import java.util.Objects;
+import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,6 +24,7 @@ import org.jspecify.annotations.Nullable;
 public final class SharedThreads {
 
     private final String name;
+    private final Consumer<Error> onError;
 
     /** Null while no scheduler is open. Guarded by this, like the next field. */
     private @Nullable Pool pool;
@@ -31,6 +36,12 @@ public final class SharedThreads {
      * scheduler's label.
      */
     public SharedThreads(String name) {
+        this(name, error -> {});
+    }
+
+    /** {@code onError} gets each error of a task, a worker or the timer; see {@link WorkerFailure}. */
+    public SharedThreads(String name, Consumer<Error> onError) {
+        this.onError = onError;
         this.name = Objects.requireNonNull(name, "name");
     }
 
@@ -43,7 +54,7 @@ public final class SharedThreads {
 
     synchronized Pool acquire() {
         if (pool == null) {
-            pool = new Pool(name);
+            pool = new Pool(name, onError);
         }
         openSchedulers++;
         return pool;
@@ -62,10 +73,16 @@ public final class SharedThreads {
         final ScheduledThreadPoolExecutor timer;
         final PeriodicChecks checks;
 
-        Pool(String name) {
-            workers = new WorkerPool(name);
-            timer = new ScheduledThreadPoolExecutor(
-                    1, body -> workers.own(new Thread(body, name + "-timer")), new ThreadPoolExecutor.DiscardPolicy());
+        Pool(String name, Consumer<Error> onError) {
+            workers = new WorkerPool(name, onError);
+            ThreadFactory factory = body -> workers.own(new Thread(workers.reporting(body), name + "-timer"));
+            timer = new ScheduledThreadPoolExecutor(1, factory, new ThreadPoolExecutor.DiscardPolicy()) {
+                /** The future would swallow an error, and the due task would be lost in silence. */
+                @Override
+                public ScheduledFuture<?> schedule(Runnable task, long delay, TimeUnit unit) {
+                    return super.schedule(workers.reporting(task), delay, unit);
+                }
+            };
             timer.setRemoveOnCancelPolicy(true);
             checks = new PeriodicChecks(timer, workers.newExecutor(name + "-checks", Integer.MAX_VALUE));
         }

@@ -49,6 +49,11 @@ public final class ThreadScheduler implements Scheduler {
         this(name, maxWorkers, new SharedThreads(name));
     }
 
+    /** Like {@link #ThreadScheduler(String, int)}, for a part of a node that needs a restart after an error. */
+    public ThreadScheduler(String name, int maxWorkers, WorkerFailure failure) {
+        this(name, maxWorkers, new SharedThreads(name, failure::record));
+    }
+
     ThreadScheduler(String label, int maxWorkers, SharedThreads threads) {
         if (maxWorkers < 1) {
             throw new IllegalArgumentException("Scheduler '" + label + "' needs at least 1 worker, not " + maxWorkers);

@@ -63,6 +63,14 @@ public final class Timeouts {
     }
 
     private static Future<?> schedule(Duration delay, Runnable task) {
-        return TIMER.schedule(task, TimeUnit.NANOSECONDS.convert(delay), TimeUnit.NANOSECONDS);
+        try {
+            return TIMER.schedule(task, TimeUnit.NANOSECONDS.convert(delay), TimeUnit.NANOSECONDS);
+        } catch (OutOfMemoryError e) {
+            if (!WorkerFailure.isLackOfThreads(e)) {
+                throw e;
+            }
+            // The task is queued, and the next call starts the thread. An error would end the caller's loop.
+            return new CompletableFuture<>();
+        }
     }
 }

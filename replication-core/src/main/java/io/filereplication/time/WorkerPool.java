@@ -15,6 +15,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,6 +35,7 @@ public final class WorkerPool {
     private static final Logger LOG = LoggerFactory.getLogger(WorkerPool.class);
     private static final long IDLE_SECONDS = 10;
 
+    private final Consumer<Error> onError;
     private final ThreadPoolExecutor workers;
     /**
      * Tracks the threads until they have ended, because an executor reports its termination slightly earlier. Weak, so
@@ -41,6 +43,8 @@ public final class WorkerPool {
      * them, because the executors of Java 21 do not call that method.
      */
     private final Set<Thread> threads = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
+
+    private final Runnable work = reporting(this::work);
 
     /** One element for each worker that a queue has requested. Guarded by this, like the next field. */
     private final Queue<TaskQueue> requests = new ArrayDeque<>();
@@ -52,11 +56,17 @@ public final class WorkerPool {
      * executor.
      */
     public WorkerPool(String name) {
-        this(name, Thread::new);
+        this(name, error -> {});
+    }
+
+    /** {@code onError} gets each error of a task or of the pool itself, and must need no heap. */
+    public WorkerPool(String name, Consumer<Error> onError) {
+        this(name, onError, Thread::new);
     }
 
     /** For tests whose {@code factory} fails. */
-    WorkerPool(String name, BiFunction<Runnable, String, Thread> factory) {
+    WorkerPool(String name, Consumer<Error> onError, BiFunction<Runnable, String, Thread> factory) {
+        this.onError = onError;
         AtomicInteger made = new AtomicInteger();
         ThreadFactory numbered = body -> own(factory.apply(body, name + "-worker-" + made.incrementAndGet()));
         workers = new ThreadPoolExecutor(
@@ -67,6 +77,18 @@ public final class WorkerPool {
                 new SynchronousQueue<>(),
                 numbered,
                 new ThreadPoolExecutor.DiscardPolicy());
+    }
+
+    /** Returns a task that runs {@code body}, and reports an error before it passes the error on. */
+    Runnable reporting(Runnable body) {
+        return () -> {
+            try {
+                body.run();
+            } catch (Error e) {
+                onError.accept(e);
+                throw e;
+            }
+        };
     }
 
     /** Makes a new thread a daemon for which {@link #shutDown} waits. */
@@ -123,10 +145,11 @@ public final class WorkerPool {
             isWaking = true;
         }
         try {
-            workers.execute(this::work);
+            workers.execute(work);
         } catch (OutOfMemoryError e) {
             // The requests stay. The next free worker takes them, and the next task tries to start a thread again.
             stopWaking();
+            onError.accept(e);
             LOG.warn("Cannot start a thread, so tasks are delayed: {}", e.toString());
         }
     }
@@ -216,6 +239,9 @@ public final class WorkerPool {
                 try {
                     task.run();
                 } catch (RuntimeException | Error e) {
+                    if (e instanceof Error error) {
+                        onError.accept(error);
+                    }
                     LOG.error("{}: a task failed", label, e);
                 }
             }

@@ -15,8 +15,9 @@ import org.junit.jupiter.api.Timeout;
 class WorkerPoolTest {
     @Test
     void anExecutorAtItsLimitRecoversFromAThreadThatCouldNotStart() throws Exception {
+        WorkerFailure failure = new WorkerFailure();
         AtomicInteger starts = new AtomicInteger();
-        WorkerPool pool = new WorkerPool("pool", (body, name) -> {
+        WorkerPool pool = new WorkerPool("pool", failure::record, (body, name) -> {
             if (starts.incrementAndGet() == 1) {
                 throw new OutOfMemoryError("unable to create native thread");
             }
@@ -35,6 +36,29 @@ class WorkerPoolTest {
         assertThat(starts).hasValueGreaterThan(1);
         done.await();
         assertThat(ran).containsExactly("first", "second");
+        assertThat(failure.get()).isEmpty();
         pool.shutDown(Duration.ofSeconds(60));
+    }
+
+    /** With a full heap, even the log line about a failed task fails, and takes the worker with it. */
+    @Test
+    void anErrorOutsideOfATaskIsRecorded() throws InterruptedException {
+        WorkerFailure failure = new WorkerFailure();
+        WorkerPool pool = new WorkerPool("pool", failure::record);
+        Error full = new OutOfMemoryError("Java heap space");
+
+        pool.newExecutor("serial", 1).execute(() -> {
+            throw new IllegalStateException() {
+                private static final long serialVersionUID = 1L;
+
+                @Override
+                public String getMessage() {
+                    throw full;
+                }
+            };
+        });
+
+        pool.shutDown(Duration.ofSeconds(60));
+        assertThat(failure.get()).containsSame(full);
     }
 }

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
 import java.nio.channels.ServerSocketChannel;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -14,6 +15,7 @@ import org.slf4j.LoggerFactory;
  */
 final class Acceptor {
     private static final Logger LOG = LoggerFactory.getLogger(Acceptor.class);
+    private static final long FULL_HEAP_PAUSE_NANOS = 100_000_000;
 
     /** Null while no thread runs. Guarded by this object. */
     private @Nullable Selector selector;
@@ -47,11 +49,18 @@ final class Acceptor {
 
     private void run(Selector own) {
         try (own) {
-            do {
-                own.select();
-                own.selectedKeys().forEach(Acceptor::accept);
-                own.selectedKeys().clear();
-            } while (isNeeded(own));
+            boolean isNeeded = true;
+            while (isNeeded) {
+                try {
+                    own.select();
+                    own.selectedKeys().forEach(Acceptor::accept);
+                    own.selectedKeys().clear();
+                    isNeeded = isNeeded(own);
+                } catch (OutOfMemoryError e) {
+                    // This thread belongs to no node that could report its end, so it waits for the heap.
+                    LockSupport.parkNanos(FULL_HEAP_PAUSE_NANOS);
+                }
+            }
         } catch (IOException e) {
             synchronized (this) {
                 selector = null;
