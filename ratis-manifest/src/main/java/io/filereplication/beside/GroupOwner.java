@@ -4,6 +4,8 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -32,7 +34,8 @@ public final class GroupOwner implements AutoCloseable {
     /** Only the owner changes this map. A group that rests is not in it. */
     private final Map<RaftGroupId, OwnedGroup> groups = new ConcurrentHashMap<>();
 
-    private final Set<CompletableFuture<?>> unanswered = ConcurrentHashMap.newKeySet();
+    private final Set<CompletableFuture<?>> unanswered =
+            Collections.synchronizedSet(Collections.newSetFromMap(new IdentityHashMap<>()));
     private volatile boolean isClosed;
 
     /** Closes {@code workers} in the end. They must not limit the number of parallel tasks much. */
@@ -144,11 +147,15 @@ public final class GroupOwner implements AutoCloseable {
     private <T> CompletableFuture<T> send(LocalGroup target, Function<OwnedGroup, CompletableFuture<T>> event) {
         CompletableFuture<T> result = new CompletableFuture<>();
         unanswered.add(result);
-        var unused = result.whenComplete((value, failure) -> unanswered.remove(result));
         owner.execute(() -> {
-            var forwarded = event.apply(groupOf(target))
-                    .thenApply(result::complete)
-                    .exceptionally(result::completeExceptionally);
+            var unused = event.apply(groupOf(target)).whenComplete((value, failure) -> {
+                unanswered.remove(result);
+                if (failure == null) {
+                    result.complete(value);
+                } else {
+                    result.completeExceptionally(failure);
+                }
+            });
         });
         if (isClosed) {
             failUnanswered();
@@ -163,7 +170,10 @@ public final class GroupOwner implements AutoCloseable {
     }
 
     private void failUnanswered() {
-        unanswered.forEach(result -> result.completeExceptionally(new IllegalStateException("The plugin is closed")));
+        for (CompletableFuture<?> result : unanswered.toArray(new CompletableFuture<?>[0])) {
+            unanswered.remove(result);
+            result.completeExceptionally(new IllegalStateException("The plugin is closed"));
+        }
     }
 
     public boolean isClosed() {
