@@ -114,8 +114,13 @@ final class Arrival {
                 && facts.local().stored() == LocalGroup.Stored.LOG) {
             return Optional.empty(); // No witness can tell if this log has the votes of the group's bootstrap.
         }
-        return historyAt(Referral::runsApplication)
+        // A member without a log only expects a history, which a recovery on a former member may have replaced.
+        Optional<UUID> expected = historyAt(Referral::runsApplication)
+                .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));
+        return expected.filter(history -> historyAt(reply -> reply.hasLog() && history.equals(reply.history()))
+                        .isPresent())
                 .or(this::historyAtFormerMembers)
+                .or(() -> expected)
                 .filter(found -> !record.ownsFiles() || !found.equals(record.history()))
                 .map(this::confirm);
     }
@@ -132,18 +137,15 @@ final class Arrival {
      * have left count, and only if no founder is left that would know of any files itself.
      */
     private Optional<UUID> historyAtFormerMembers() {
-        boolean isKnown = record.ownsFiles() && record.history() != null;
-        if (isKnown
-                || record.origin().isUnchecked()
-                || isFounder()
-                || founderAmongVoters().isPresent()) {
+        if (record.origin().isUnchecked() || isFounder() || founderAmongVoters().isPresent()) {
             return Optional.empty();
         }
         List<Referral> former = fellows.replies().entrySet().stream()
                 .filter(reply -> !members.all().contains(reply.getKey()) && refersBack(reply.getKey()))
                 .map(Map.Entry::getValue)
                 .toList();
-        return historyAt(former::contains);
+        boolean expectsNone = !record.ownsFiles() || record.history() == null;
+        return historyAt(reply -> former.contains(reply) && (expectsNone || reply.hasLog()));
     }
 
     /** A former member may have had a later group with this id since. */
@@ -310,7 +312,9 @@ final class Arrival {
             Referral reply = fellows.replies().get(voter);
             if (reply == null) {
                 return Optional.of("for a reply of " + voter.getId() + ", which may have them already ("
-                        + fellows.silent().get(voter) + "): start that member. If it runs, check its admin address and"
+                        + fellows.silent()
+                                .getOrDefault(voter, new Survey.Silence("it is new", false))
+                                .reason() + "): start that member. If it runs, check its admin address and"
                         + " its TLS. Remove it from that group only if it is permanently lost");
             }
             if (reply.source() == Referral.Source.DECLINED) {

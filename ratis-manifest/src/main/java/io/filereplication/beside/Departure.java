@@ -75,10 +75,11 @@ final class Departure {
             return Optional.of("that group is still on " + Survey.names(having));
         }
         return survey.silent().entrySet().stream()
-                .filter(server -> !facts.requests().contains(Facts.Request.FORCE))
+                .filter(server -> !facts.requests().contains(Facts.Request.FORCE)
+                        || !server.getValue().mayBeLost())
                 .findFirst()
                 .map(server -> server.getKey().getId() + " may still have that group, and does not reply ("
-                        + server.getValue() + ")");
+                        + server.getValue().reason() + ")");
     }
 
     private static Step whileResting(Facts facts) {
@@ -169,7 +170,9 @@ final class Departure {
             return showsApplication(facts, survey) || (!survey.silent().isEmpty() && hasMovedAway(facts));
         }
         // A server that was down may have missed its removal.
-        boolean mayBeBehind = facts.local().log() != null && facts.committedFiles() == null;
+        boolean mayBeBehind = facts.local().log() != null
+                && facts.local().stored() != LocalGroup.Stored.NOTHING
+                && facts.committedFiles() == null;
         return survey == null
                 || hasMovedAway(facts)
                 || (mayBeBehind && !survey.silent().isEmpty())

@@ -92,10 +92,12 @@ public record Referral(
 
     /**
      * Returns true if the server's last group with this id has a history other than {@code own}. An earlier release
-     * opens any log that it finds, so its history says nothing about its group.
+     * opens any log that it finds, so its history says nothing about its group. Neither does the history that a server
+     * without a log expects, because a recovery may have replaced it.
      */
     boolean isOfAnotherGroup(@Nullable UUID own) {
         return source == Source.RECORD
+                && hasLog
                 && !View.UNKNOWN.equals(application)
                 && own != null
                 && history() != null

@@ -84,6 +84,17 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
             throws IOException, InterruptedException {
         RaftGroupId ofFiles = FileGroupDirectories.idBeside(ofApplication);
         List<RaftGroupId> groups = admin.list(referralId(ofFiles), server);
+        try {
+            return requestDetails(admin, time, ofApplication, server, groups);
+        } catch (IOException | RuntimeException e) {
+            throw new AdminClient.InconclusiveException(e);
+        }
+    }
+
+    private static Referral requestDetails(
+            AdminClient admin, Scheduler time, RaftGroupId ofApplication, RaftPeer server, List<RaftGroupId> groups)
+            throws IOException, InterruptedException {
+        RaftGroupId ofFiles = FileGroupDirectories.idBeside(ofApplication);
         boolean hasTrace = groups.contains(referralId(ofFiles));
         // Ratis lists a group before the server has stored that it is new, but describes the group only afterwards.
         View application = groups.contains(ofApplication) ? view(admin, time, ofApplication, server) : null;
@@ -134,7 +145,7 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
         GroupInfoReply first;
         try {
             first = ClientProtoUtils.toGroupInfoReply(admin.rawInfo(group, server));
-        } catch (InterruptedIOException | TimeoutIOException e) {
+        } catch (InterruptedIOException | TimeoutIOException | AdminClient.InconclusiveException e) {
             throw e;
         } catch (IOException e) {
             return View.UNKNOWN;

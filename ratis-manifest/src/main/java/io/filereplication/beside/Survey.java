@@ -25,7 +25,10 @@ import org.jspecify.annotations.Nullable;
  *
  * @param silent the servers that did not reply, with the reasons
  */
-record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, String> silent) {
+record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
+    /** {@code mayBeLost} is false if the server has replied in part, or if no request was sent to it. */
+    record Silence(String reason, boolean mayBeLost) {}
+
     /** The servers whose replies match. */
     List<RaftPeer> servers(Predicate<Referral> wanted) {
         return replies.entrySet().stream()

@@ -124,7 +124,10 @@ final class Surveyor {
                     continue;
                 }
                 if (seen.size() > MAX_SERVERS + 1) {
-                    survey.silent().put(server, "the search ends after " + MAX_SERVERS + " servers");
+                    survey.silent()
+                            .put(
+                                    server,
+                                    new Survey.Silence("the search ends after " + MAX_SERVERS + " servers", false));
                     break;
                 }
                 open++;
@@ -150,7 +153,8 @@ final class Surveyor {
                 }));
             } catch (IOException | RuntimeException e) {
                 owner.execute(() -> ended(() -> {
-                    survey.silent().put(server, AdminClient.rootCause(e));
+                    boolean mayBeLost = !(e instanceof AdminClient.InconclusiveException);
+                    survey.silent().put(server, new Survey.Silence(AdminClient.rootCause(e), mayBeLost));
                     return List.of();
                 }));
             } catch (InterruptedException e) {

@@ -65,6 +65,15 @@ public final class AdminClient {
     /** Lets all groups share the requests for a server's list. */
     private final RaftGroupId noGroup = RaftGroupId.randomId();
 
+    /** The request has failed, but that is no sign that the server is down. */
+    public static final class InconclusiveException extends IOException {
+        private static final long serialVersionUID = 1;
+
+        public InconclusiveException(Throwable cause) {
+            super(Reasons.of(cause), cause);
+        }
+    }
+
     public AdminClient(RaftProperties ofServer, Parameters parameters, MemberConnections connections) {
         this.ofServer = ofServer;
         this.parameters = parameters;

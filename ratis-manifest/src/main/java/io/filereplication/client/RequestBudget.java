@@ -9,6 +9,7 @@ import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -93,7 +94,9 @@ final class RequestBudget {
                 .thenCompose(same -> request.sender().get())
                 .whenComplete((reply, failure) -> {
                     takeHopeless(server, failure, repliesBefore)
-                            .forEach(each -> each.reply().completeExceptionally(failure));
+                            .forEach(unsent -> unsent.reply()
+                                    .completeExceptionally(
+                                            new AdminClient.InconclusiveException(Objects.requireNonNull(failure))));
                     if (failure == null) {
                         request.reply().complete(reply);
                     } else {

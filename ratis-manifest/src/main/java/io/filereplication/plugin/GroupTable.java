@@ -90,6 +90,7 @@ final class GroupTable implements Referrals.Receiver {
      */
     private final Map<RaftGroupId, Participation> outliving = new HashMap<>();
 
+    private final Set<RaftGroupId> withManifestInside = ConcurrentHashMap.newKeySet();
     /** The application's groups whose files are being closed and opened again. */
     private final Set<RaftGroupId> reopening = new HashSet<>();
 
@@ -119,7 +120,7 @@ final class GroupTable implements Referrals.Receiver {
 
     /** Gives the application's group of {@code settings} files that stay open. Call this before the server has it. */
     void addBeside(GroupSettings settings) throws StorageException {
-        if (find(GroupBeside.idOf(settings.group())) != null) {
+        if (find(GroupBeside.idOf(settings.group())) != null || find(settings.group()) != null) {
             throw new IllegalArgumentException("Group " + settings.group() + " was added twice");
         }
         try {
@@ -143,6 +144,12 @@ final class GroupTable implements Referrals.Receiver {
             withFilesBeside.add(settings.group());
         }
         add(settings.withGroup(GroupBeside.idOf(settings.group())), null, hosted);
+    }
+
+    /** Opens the storage of a hosted group whose manifest is inside the application's state machine. */
+    void openInside(GroupSettings settings) throws StorageException {
+        add(settings, null);
+        withManifestInside.add(settings.group());
     }
 
     /** Runs {@code steps}, which close the files of a group and open them again. {@link #require} waits for that. */
@@ -429,8 +436,13 @@ final class GroupTable implements Referrals.Receiver {
         owner.start();
     }
 
-    /** Takes the file group beside an application's group off the server, and closes it. Its directories stay. */
-    void removeBeside(RaftGroupId ofApplication) {
+    /**
+     * Reverts {@link #openInside} or {@link #openBeside}, and takes a file group off the server. Its directories stay.
+     */
+    void closeHosted(RaftGroupId ofApplication) {
+        if (withManifestInside.remove(ofApplication)) {
+            remove(ofApplication);
+        }
         RaftGroupId id = GroupBeside.idOf(ofApplication);
         removal(id).ifPresent(GroupRemoval::removeFromServer);
         remove(id);

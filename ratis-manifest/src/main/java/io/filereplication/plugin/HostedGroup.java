@@ -73,6 +73,8 @@ final class HostedGroup implements LocalGroup {
     private volatile RaftServer.@Nullable Division application;
 
     private volatile List<Path> earlierRoots = List.of();
+    /** Each further attempt would close the parts again. */
+    private volatile @Nullable IOException failedMove;
 
     private HostedGroup(GroupTable table, @Nullable GroupHomes homes, RaftGroupId id, Kind kind, boolean isAdded) {
         this.table = table;
@@ -286,7 +288,7 @@ final class HostedGroup implements LocalGroup {
     @Override
     public void open(boolean usesLog) throws IOException {
         table.reopen(id, () -> {
-            closeParts();
+            table.closeHosted(id);
             openParts(usesLog);
         });
     }
@@ -296,7 +298,7 @@ final class HostedGroup implements LocalGroup {
         GroupSettings given = settings();
         try {
             if (kind == Kind.INSIDE) {
-                table.add(given, null);
+                table.openInside(given);
             } else if (kind == Kind.FIXED || given.events() == FileEvents.NONE) {
                 table.openBeside(this, given);
             } else {
@@ -322,11 +324,6 @@ final class HostedGroup implements LocalGroup {
         }
     }
 
-    private void closeParts() {
-        table.removeBeside(id);
-        table.remove(id);
-    }
-
     private GroupBeside beside() throws IOException {
         return table.beside(directories.id()).orElseThrow(() -> new IOException("The files are closed"));
     }
@@ -344,7 +341,7 @@ final class HostedGroup implements LocalGroup {
     @Override
     public void close() throws IOException {
         boolean wasOpen = table.find(kind == Kind.INSIDE ? id : directories.id()) != null;
-        closeParts();
+        table.closeHosted(id);
         directories.setAside();
         application = null;
         if (wasOpen) {
@@ -354,15 +351,22 @@ final class HostedGroup implements LocalGroup {
 
     @Override
     public void retireRoot(@Nullable UUID history) throws IOException {
+        IOException failed = failedMove;
+        if (failed != null) {
+            throw failed;
+        }
         Path root = settings().storageRoot();
         if (kind == Kind.MANAGED && LogWitness.hasPosition(root)) {
             // The parts stay open if the root cannot be moved, so that the status can say why.
             homes().requireOnlyOwn(root, id, inUse());
             table.reopen(id, () -> {
-                closeParts();
+                table.closeHosted(id);
                 try {
                     Path earlier = GroupHomes.keepAsEarlier(root, history);
                     log.warn(LOG, "has moved the files of an earlier group with the id of {} to {}", id, earlier);
+                } catch (IOException e) {
+                    failedMove = e;
+                    throw e;
                 } finally {
                     openParts(false);
                 }

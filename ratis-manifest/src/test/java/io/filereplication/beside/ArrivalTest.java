@@ -9,6 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.BiConsumer;
@@ -63,7 +64,7 @@ class ArrivalTest {
         Survey survey = new Survey(new HashMap<>(), new HashMap<>());
         BiConsumer<RaftPeer, @Nullable Referral> add = (server, reply) -> {
             if (reply == null) {
-                survey.silent().put(server, "refused");
+                survey.silent().put(server, new Survey.Silence("refused", true));
             } else {
                 survey.replies().put(server, reply);
             }
@@ -119,6 +120,37 @@ class ArrivalTest {
                 .isEqualTo(new Step.Start(List.of(), false));
         assertThat(decide(leftByEarlierRelease(HISTORY, N1, N2, N3), LocalGroup.Stored.LOG, ABSENT, ABSENT))
                 .isEqualTo(new Step.Retire());
+    }
+
+    @Test
+    void aMemberWithoutALogTakesTheHistoryOfAFormerMemberThatWasRecovered() {
+        UUID recovered = new UUID(9, 9);
+        GroupRecord waiting = GroupRecord.NONE.onNewLog(true).confirmed(HISTORY);
+        GroupRecord ofSurvivor =
+                GroupRecord.NONE.with(Trail.EMPTY.with(List.of(N1))).confirmed(recovered);
+        Referral survivor = new Referral(Referral.Source.RECORD, ofSurvivor, true, false, null, null);
+        var member = new Replica(Replica.Phase.SETTLED, voters(N1), 9, RaftPeerRole.LEADER, false);
+        var local = new LocalGroup.Inspection(
+                member, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.MARKER, null, null, false);
+        GroupRecord record = waiting.with(Trail.EMPTY.with(ALL.all()));
+        Survey survey = new Survey(Map.of(N2, survivor), Map.of(N3, new Survey.Silence("lost", true)));
+
+        assertThat(NextStep.of(new Facts(
+                        N1.getId(),
+                        FakeCluster.ID,
+                        LocalGroup.Kind.MANAGED,
+                        true,
+                        local,
+                        record,
+                        survey,
+                        null,
+                        null,
+                        Set.of())))
+                .isEqualTo(new Step.Store(record.withHistory(recovered)));
+        assertThat(new Referral(Referral.Source.RECORD, record, false, true, APPLICATION, null)
+                        .isOfAnotherGroup(recovered))
+                .as("the survivor keeps serving")
+                .isFalse();
     }
 
     @Test

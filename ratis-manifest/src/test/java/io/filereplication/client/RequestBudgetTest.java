@@ -2,6 +2,7 @@ package io.filereplication.client;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -59,7 +60,11 @@ class RequestBudgetTest {
 
         sent.get(0).completeExceptionally(new TimeoutIOException("no reply"));
 
-        assertThat(replies.subList(RequestBudget.SLOTS, 40)).allMatch(CompletableFuture::isCompletedExceptionally);
+        assertThat(replies.subList(RequestBudget.SLOTS, 40))
+                .allSatisfy(unsent -> assertThat(unsent)
+                        .failsWithin(Duration.ZERO)
+                        .withThrowableThat()
+                        .withCauseInstanceOf(AdminClient.InconclusiveException.class));
     }
 
     @Test
