@@ -109,7 +109,7 @@ public final class ControlServer implements AutoCloseable {
         try {
             ControlServer server =
                     new ControlServer(path, listening, ControlSocket.owner(path), name, scheduler, commands);
-            ACCEPTOR.add(listening, server::acceptOne);
+            server.acceptAt(listening);
             scheduler.executeAgain(CHECK, server::checkSocket);
             return server;
         } catch (Throwable e) {
@@ -129,11 +129,18 @@ public final class ControlServer implements AutoCloseable {
 
     private void listenAgain() {
         try {
+            ServerSocketChannel listening = ControlSocket.listenAgain(path);
+            try {
+                file = identity();
+                acceptAt(listening);
+            } catch (Throwable e) {
+                listening.close();
+                Files.deleteIfExists(path); // otherwise no later check would try again
+                throw e;
+            }
             ServerSocketChannel deleted = server;
-            server = ControlSocket.listenAgain(path);
+            server = listening;
             ACCEPTOR.close(deleted);
-            file = identity();
-            ACCEPTOR.add(server, this::acceptOne);
             LOG.warn("{}: somebody deleted the socket, so it was made again", this);
         } catch (CommandFailure | IOException e) {
             // For example, the directory is gone too. The next check tries again.
@@ -141,9 +148,14 @@ public final class ControlServer implements AutoCloseable {
         }
     }
 
-    private void acceptOne() {
+    /** Binds the task to {@code socket}, because a newer one blocks until the acceptor has it. */
+    private void acceptAt(ServerSocketChannel socket) throws IOException {
+        ACCEPTOR.add(socket, () -> acceptOne(socket));
+    }
+
+    private void acceptOne(ServerSocketChannel socket) {
         try {
-            SocketChannel connection = server.accept();
+            SocketChannel connection = socket.accept();
             if (connection != null) {
                 accept(connection);
             }
