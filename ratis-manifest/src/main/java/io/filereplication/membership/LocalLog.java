@@ -285,7 +285,8 @@ final class LocalLog {
         boolean knowsSessions = isCurrent || division.getInfo().isLeaderReady();
         Session session = manifest.session(requester);
         return MemberLog.newBuilder(self)
-                .hasEntries(log.getNextIndex() > 0 || log.getSnapshotIndex() >= 0)
+                // The next index needs the log's lock, which Ratis holds while its disk is behind.
+                .hasEntries(!isEmpty() || log.getNextIndex() > 0)
                 .history(history == null && manifest.stopped() != null ? null : Objects.toString(history, ""))
                 .nextHistory(Objects.toString(next, ""))
                 .members(members())

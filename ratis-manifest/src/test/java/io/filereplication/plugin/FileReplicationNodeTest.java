@@ -11,10 +11,12 @@ import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
 import io.filereplication.FileReplication.TreeResult;
 import io.filereplication.InvalidFilePathException;
+import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
 import io.filereplication.Problem;
 import io.filereplication.plugin.FileReplicationNode.Refusal;
 import io.filereplication.setup.ServerPorts;
+import io.filereplication.status.StatusMessages;
 import io.filereplication.testing.FreePorts;
 import io.filereplication.wire.ClusterSecrets;
 import io.micrometer.core.instrument.Gauge;
@@ -35,6 +37,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
@@ -43,6 +46,10 @@ import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.netty.NettyConfigKeys;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -50,6 +57,7 @@ import org.apache.ratis.retry.RetryPolicy;
 import org.apache.ratis.rpc.SupportedRpcType;
 import org.apache.ratis.security.TlsConf;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.raftlog.RaftLogBase;
 import org.apache.ratis.util.NetUtils;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
@@ -87,6 +95,32 @@ class FileReplicationNodeTest {
             }
             assertThat(node.files().deleteAsync(FilePath.of("a/b")).join()).isTrue();
             assertThat(node.files().deleteAsync(FilePath.of("a/b")).join()).isFalse();
+        }
+    }
+
+    /** Ratis holds the lock while its disk is behind, and one thread describes the logs of all groups in a poll. */
+    @Test
+    void describesItsLogWhileRatisHoldsTheLock() throws Exception {
+        try (FileReplicationNode node = builder().build()) {
+            node.start();
+            node.files().put(FilePath.of("a"), Files.writeString(directory.resolve("a"), "a"), Attributes.NONE);
+            RaftClientRequest request = RaftClientRequest.newBuilder()
+                    .setClientId(ClientId.randomId())
+                    .setServerId(self.getId())
+                    .setGroupId(groupId)
+                    .setMessage(Message.valueOf(StatusMessages.requestLog(NodeId.of("n2"))))
+                    .setType(RaftClientRequest.staleReadRequestType(0))
+                    .build();
+            FutureTask<RaftClientReply> reply =
+                    new FutureTask<>(() -> node.server().submitClientRequest(request));
+
+            AutoCloseable lock =
+                    ((RaftLogBase) node.server().getDivision(groupId).getRaftLog()).writeLock();
+            try (lock) {
+                new Thread(reply).start();
+
+                assertThat(reply).succeedsWithin(Duration.ofSeconds(30)).matches(RaftClientReply::isSuccess);
+            }
         }
     }
 
