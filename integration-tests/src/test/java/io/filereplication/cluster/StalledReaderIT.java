@@ -66,7 +66,11 @@ class StalledReaderIT {
                         .sayTo(cluster.peer(1), group);
                 List<PeerTransport.Response> answers = new ArrayList<>();
                 try (DataConnections connections = new DataConnections(
-                                "test", TestCluster.properties(), new Parameters(), FetchConfig.defaults());
+                                "test",
+                                TestCluster.properties(),
+                                new Parameters(),
+                                FetchConfig.defaults(),
+                                address -> {});
                         DataStreamTransport transport =
                                 new DataStreamTransport(group, id -> behindProxy, connections)) {
                     for (int i = 0; i < REQUESTS; i++) {

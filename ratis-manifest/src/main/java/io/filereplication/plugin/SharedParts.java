@@ -115,7 +115,8 @@ final class SharedParts implements AutoCloseable {
                     new MemberConnections(properties, this.parameters, probeThreads::executeSoon, probeThreads);
             polls = new MemberPolls(self, memberConnections, probeThreads);
             admin = new AdminClient(properties, this.parameters, memberConnections);
-            dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());
+            dataConnections = new DataConnections(
+                    self.value(), properties, this.parameters, settings.fetch(), portProbes::onFailure);
             secretsThread.execute(() -> {
                 secretsThread.execute(this::watchSecrets); // runs next, on the same thread
                 ServerSessions.loadAlgorithms();

@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -50,6 +51,7 @@ public final class DataConnections implements AutoCloseable {
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
     private final FetchConfig timeouts;
+    private final Consumer<String> onFailure;
     /** Guarded by this object. */
     private final Map<Key, DataStreamConnection> connections = new HashMap<>();
 
@@ -66,10 +68,16 @@ public final class DataConnections implements AutoCloseable {
      * @param parameters may contain a {@code TlsConf} and an {@link AddressBook}
      * @param timeouts the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it
      *     gets the upper one
+     * @param onFailure gets the address of each connection that has failed. Must not block
      */
     public DataConnections(
-            String name, RaftProperties properties, @Nullable Parameters parameters, FetchConfig timeouts) {
+            String name,
+            RaftProperties properties,
+            @Nullable Parameters parameters,
+            FetchConfig timeouts,
+            Consumer<String> onFailure) {
         this.timeouts = timeouts;
+        this.onFailure = onFailure;
         this.name = name;
         this.properties = new RaftProperties(properties);
         this.parameters = parameters;
@@ -101,14 +109,10 @@ public final class DataConnections implements AutoCloseable {
                     : known.silenceLimit();
             RaftPeer target =
                     RaftPeer.newBuilder(member).setDataStreamAddress(address).build();
-            fresh = new DataStreamConnection(
-                    name,
-                    target,
-                    lane,
-                    properties,
-                    parameters,
-                    silence,
-                    () -> AddressBook.in(parameters).forget(member));
+            fresh = new DataStreamConnection(name, target, lane, properties, parameters, silence, () -> {
+                AddressBook.in(parameters).forget(member);
+                onFailure.accept(address);
+            });
             connections.put(key, fresh);
         }
         if (known != null) {

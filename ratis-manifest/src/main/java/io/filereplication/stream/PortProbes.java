@@ -16,7 +16,8 @@ import org.apache.ratis.util.NetUtils;
  * build. The groups of a server share the probes of an address.
  *
  * <p>While the groups start after a restart, a port that has accepted a connection is not probed again. Otherwise the
- * connections of a restart would grow with its duration. The Raft port still shows if that server stops.
+ * connections of a restart would grow with its duration. The Raft port still shows if that server stops, and a failed
+ * data connection ends that pause.
  *
  * <p>Older builds would count and log a probe of the file protocol as a rejected request.
  *
@@ -69,19 +70,24 @@ public final class PortProbes {
         return begun;
     }
 
+    /** Call this when a connection to {@code address} has failed, because an earlier success then proves nothing. */
+    public synchronized void onFailure(String address) {
+        recent.computeIfPresent(address, (same, probe) -> probe.isDone() ? null : probe);
+    }
+
     private void forgetLater(String address, CompletableFuture<Void> probe) {
         scheduler.schedule(SHARED_FOR, () -> {
             var unused = probe.whenComplete((connected, failure) -> {
                 if (failure == null && startingGroups.get() > 0 && !start.isOver()) {
                     forgetLater(address, probe);
                 } else {
-                    forget(address);
+                    forget(address, probe);
                 }
             });
         });
     }
 
-    private synchronized void forget(String address) {
-        recent.remove(address);
+    private synchronized void forget(String address, CompletableFuture<Void> probe) {
+        recent.remove(address, probe);
     }
 }

@@ -59,8 +59,22 @@ class PortProbesTest {
         assertThat(probeAfter(Duration.ofSeconds(1))).isNotSameAs(first);
     }
 
+    @Test
+    void aPortIsProbedAgainDuringTheStartIfAConnectionHasFailed() throws IOException {
+        assertThat(probeAfter(Duration.ZERO)).isCompleted();
+        port.close();
+
+        probes.onFailure(address());
+
+        assertThat(probeAfter(Duration.ofSeconds(1))).isCompletedExceptionally();
+    }
+
     private CompletableFuture<Void> probeAfter(Duration pause) {
         time.advance(pause);
-        return probes.connect(port.getInetAddress().getHostAddress() + ":" + port.getLocalPort());
+        return probes.connect(address());
+    }
+
+    private String address() {
+        return port.getInetAddress().getHostAddress() + ":" + port.getLocalPort();
     }
 }
