@@ -34,6 +34,9 @@ public record MemberRequests(
         Function<StatusRequestProto, ByteString> emptyTrash,
         Supplier<ReachReport> reach,
         Supplier<ByteString> removalNotice) {
+    /** Each group parses a poll again. A real one has little more than a node's id. */
+    private static final int MAX_POLL_BYTES = 1024;
+
     /** Creates handlers that ignore a {@link RemovalNotice}. */
     public MemberRequests(
             LocalStatus status,
@@ -47,7 +50,7 @@ public record MemberRequests(
 
     /** Returns true for the requests that the groups of a server share. They change nothing. */
     public static boolean isPoll(ByteString request) {
-        StatusRequestProto parsed = StatusMessages.parseRequest(request);
+        StatusRequestProto parsed = request.size() > MAX_POLL_BYTES ? null : StatusMessages.parseRequest(request);
         return parsed != null && (parsed.hasReach() || parsed.hasLogFor());
     }
 

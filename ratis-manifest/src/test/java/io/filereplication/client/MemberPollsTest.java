@@ -8,6 +8,7 @@ import io.filereplication.status.RemovalNotice;
 import io.filereplication.status.proto.StatusProtocol.PollReplyProto;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -98,6 +99,14 @@ class MemberPollsTest {
     @Test
     void aRequestWithAnEffectReachesNoGroup() {
         assertThat(near.poll(first, PEER, RemovalNotice.REQUEST).join()).isEmpty();
+    }
+
+    @Test
+    void aLargeRequestReachesNoGroup() {
+        // A field that occurs again is valid in protobuf.
+        ByteString large = ByteString.copyFrom(Collections.nCopies(1024, ReachReport.REQUEST));
+
+        assertThat(near.poll(first, PEER, large).join()).isEmpty();
     }
 
     @Test
