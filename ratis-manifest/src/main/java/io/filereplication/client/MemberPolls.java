@@ -1,6 +1,7 @@
 package io.filereplication.client;
 
 import io.filereplication.NodeId;
+import io.filereplication.Sha256;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.status.MemberRequests;
 import io.filereplication.status.proto.StatusProtocol.GroupReplyProto;
@@ -23,6 +24,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.MethodDescriptor;
 import org.apache.ratis.thirdparty.io.grpc.ServerServiceDefinition;
+import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.apache.ratis.thirdparty.io.grpc.protobuf.ProtoUtils;
 import org.apache.ratis.thirdparty.io.grpc.stub.ServerCalls;
 import org.jspecify.annotations.Nullable;
@@ -64,16 +66,21 @@ public final class MemberPolls {
 
     private final class Served {
         final long sinceNanos = time.nanoTime();
+        /** Names the group in replies. Its id would let any caller of the client port read and change its manifest. */
+        final ByteString alias;
+
         private final Handler handler;
         /** The start of each running call of the handler. */
         private final Queue<Long> calls = new ConcurrentLinkedQueue<>();
 
-        Served(Handler handler) {
+        Served(RaftGroupId group, Handler handler) {
+            this.alias = ByteString.copyFrom(
+                    Sha256.newDigest().digest(group.toByteString().toByteArray()));
             this.handler = handler;
         }
 
         /** A disk that hangs can hold the lock of a log. That group must not stop the later polls of the others. */
-        Optional<ByteString> reply(String requester, ByteString request) {
+        Optional<ByteString> reply(NodeId requester, ByteString request) {
             Long now = time.nanoTime();
             Long oldest = calls.peek();
             if (oldest != null && now - oldest >= SHARED_FOR.toNanos()) {
@@ -81,7 +88,7 @@ public final class MemberPolls {
             }
             calls.add(now);
             try {
-                return handler.reply(NodeId.of(requester), request);
+                return handler.reply(requester, request);
             } catch (RuntimeException e) {
                 return Optional.empty(); // The group's own request gets the reason.
             } finally {
@@ -119,7 +126,7 @@ public final class MemberPolls {
 
     /** Lets {@code group} take part in the polls, until the result is closed. */
     public AutoCloseable add(RaftGroupId group, Handler handler) {
-        Served added = new Served(handler);
+        Served added = new Served(group, handler);
         served.put(group, added);
         return () -> served.remove(group, added);
     }
@@ -135,7 +142,7 @@ public final class MemberPolls {
         if (own == null || poll == null || poll.sentNanos() - own.sinceNanos < 0) {
             return CompletableFuture.completedFuture(Optional.empty());
         }
-        return poll.replies().thenApply(all -> Optional.ofNullable(all.byGroup().get(group.toByteString())));
+        return poll.replies().thenApply(all -> Optional.ofNullable(all.byGroup().get(own.alias)));
     }
 
     private Poll recentPoll(RaftPeer member, ByteString request) {
@@ -173,14 +180,21 @@ public final class MemberPolls {
         return next;
     }
 
-    /** Has no groups if the poll is meant for another server, whose address this one has now. */
+    /**
+     * Has no groups if the poll is meant for another server, whose address this one has now.
+     *
+     * @throws IllegalArgumentException if the sender's id is invalid
+     */
     PollReplyProto reply(PollProto poll) {
         PollReplyProto.Builder reply = PollReplyProto.newBuilder();
         if (poll.getTo().equals(self.value()) && MemberRequests.isPoll(poll.getRequest())) {
-            served.forEach((id, group) -> group.reply(poll.getFrom(), poll.getRequest())
-                    .ifPresent(bytes -> reply.addGroups(GroupReplyProto.newBuilder()
-                            .setGroup(id.toByteString())
-                            .setReply(bytes))));
+            NodeId requester = NodeId.of(poll.getFrom());
+            for (Served group : served.values()) {
+                group.reply(requester, poll.getRequest())
+                        .ifPresent(bytes -> reply.addGroups(GroupReplyProto.newBuilder()
+                                .setGroup(group.alias)
+                                .setReply(bytes)));
+            }
         }
         long digest = UUID.nameUUIDFromBytes(reply.build().toByteArray()).getMostSignificantBits();
         return (digest == poll.getKnownDigest() ? reply.clearGroups() : reply)
@@ -192,8 +206,14 @@ public final class MemberPolls {
     public GrpcServices.Customizer servedAfter(GrpcServices.@Nullable Customizer ofApplication) {
         ServerServiceDefinition service = ServerServiceDefinition.builder(SERVICE)
                 .addMethod(POLL, ServerCalls.asyncUnaryCall((poll, response) -> {
-                    response.onNext(reply(poll));
-                    response.onCompleted();
+                    try {
+                        response.onNext(reply(poll));
+                        response.onCompleted();
+                    } catch (IllegalArgumentException e) {
+                        response.onError(Status.INVALID_ARGUMENT
+                                .withDescription("The sender of the poll is not a valid node id")
+                                .asRuntimeException());
+                    }
                 }))
                 .build();
         return (builder, types) -> {

@@ -110,6 +110,15 @@ class MemberPollsTest {
     }
 
     @Test
+    void aReplyDoesNotRevealTheIdOfAGroup() {
+        assertThat(poll(first)).isPresent();
+
+        assertThat(replies.get(0).getGroupsList())
+                .hasSameSizeAs(groups)
+                .noneMatch(each -> each.getGroup().equals(first.toByteString()));
+    }
+
+    @Test
     void aGroupThatFailsDoesNotAffectTheOthers() {
         far.add(first, (requester, request) -> {
             throw new IllegalStateException("closed");
