@@ -29,11 +29,14 @@ class GroupCampaignIT {
     @TempDir
     Path directory;
 
-    /** This seed follows the checklist, restarts a group of one, moves it, deletes it, and restarts its server. */
+    /**
+     * This seed reuses an id, moves the new group to the old log, and closes its first server, which later deletes
+     * alone.
+     */
     @Test
     @DisabledIfSystemProperty(named = MINUTES, matches = ".+")
     void theRulesHoldInTheSeedOfEachBuild() throws Exception {
-        run(39, 7);
+        run(9105, 10);
     }
 
     /** Begins new seeds until the time is over, or several have failed. */
@@ -76,6 +79,16 @@ class GroupCampaignIT {
         try {
             if (step instanceof GroupStep.Check) {
                 rules.check();
+            } else if (step instanceof GroupStep.CheckFiles files) {
+                rules.checkFiles(program.groups.get(files.group()));
+            } else if (step instanceof GroupStep.DeleteFiles delete) {
+                Program.Group group = program.groups.get(delete.group());
+                MultiGroupServer former = program.servers.get(delete.server());
+                if (delete.isAlone()) {
+                    rules.awaitProof(group, former);
+                }
+                program.take(step);
+                rules.checkDeletion(group, former);
             } else {
                 program.take(step);
             }

@@ -5,6 +5,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FilePath;
+import io.filereplication.Sha256;
+import io.filereplication.disk.Names;
 import io.filereplication.groups.Program.Group;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.RaftDirectory;
@@ -30,17 +32,20 @@ import org.awaitility.Awaitility;
 import org.awaitility.core.ThrowingRunnable;
 
 /**
- * Checks the three rules of the campaign. Reads the log of this process until it is closed.
+ * Checks the rules of the campaign. Reads the log of this process until it is closed.
  *
  * <ol>
  *   <li>The program's own groups work as they do without us.
  *   <li>Each living group has all its acknowledged files, and accepts a put.
  *   <li>A group that has left a server costs nothing there but disk space.
+ *   <li>The members of a living group serve one history, without a file of an earlier group of that id.
+ *   <li>{@code deleteFiles} deletes the files of a living group only after other servers have held all of them.
+ *   <li>A server that has seen this needs no other server for {@code deleteFiles}. {@link Program} checks this rule.
  * </ol>
  */
 final class GroupChecks implements AutoCloseable {
     /** Long enough for an overloaded machine. Only a failing check waits for it. */
-    private static final Duration TIMEOUT = Duration.ofSeconds(Long.getLong("groups.timeout", 180));
+    static final Duration TIMEOUT = Duration.ofSeconds(Long.getLong("groups.timeout", 180));
 
     private static final Duration INTERVAL = Duration.ofMillis(100);
     private static final Duration COLLECTION_INTERVAL = Duration.ofSeconds(3);
@@ -111,8 +116,8 @@ final class GroupChecks implements AutoCloseable {
                     .containsExactlyInAnyOrderElementsOf(
                             groupsOf(server).stream().map(group -> group.id).toList());
         }
+        livingGroups().forEach(this::checkFiles);
         if (program.hasFiles) {
-            livingGroups().forEach(this::checkFiles);
             checkCosts();
         }
     }
@@ -128,19 +133,69 @@ final class GroupChecks implements AutoCloseable {
         }
     }
 
-    private void checkFiles(Group group) {
+    void checkFiles(Group group) {
+        if (!program.hasFiles) {
+            return;
+        }
         program.awaitPut(group);
+        await("Rule 4: " + group.id + " has one history", () -> assertHasOneHistory(group));
         for (MultiGroupServer server : program.membersOf(group)) {
             await("Rule 2: " + server + " has all files of " + group.id, () -> {
                 for (String name : group.files) {
                     assertThat(server.files(group.id).get(FilePath.of(name)))
                             .as(name)
                             .isNotNull();
-                    assertThat(homeOf(group, server).resolve("files").resolve(name))
-                            .hasContent(name);
+                    assertThat(rootOf(group, server).resolve(name)).hasContent(name);
                 }
             });
         }
+    }
+
+    private void assertHasOneHistory(Group group) {
+        List<MultiGroupServer> members = program.membersOf(group);
+        assertThat(members.stream()
+                        .map(server ->
+                                server.withFiles().group(group.id).manifest().history())
+                        .distinct())
+                .as("the histories on %s", members)
+                .hasSize(1)
+                .doesNotContainNull();
+        for (MultiGroupServer server : members) {
+            assertThat(group.earlierFiles)
+                    .as("files of an earlier group on %s", server)
+                    .noneMatch(name -> server.files(group.id).get(FilePath.of(name)) != null
+                            || Files.exists(rootOf(group, server).resolve(name)));
+        }
+    }
+
+    /** No method of the API shows the proof, so this reads the server's record of the group. */
+    void awaitProof(Group group, MultiGroupServer former) {
+        Path record = former.raftDirectory.resolve(fileGroupOf(group).getUuid() + ".members");
+        if (program.hasFiles) {
+            await(
+                    "Rule 6: " + former + " has stored its proof",
+                    () -> assertThat(record).content().contains("left=true"));
+        }
+    }
+
+    /** Call this directly after {@code deleteFiles}. It does not wait, because the copies must already exist. */
+    void checkDeletion(Group group, MultiGroupServer former) {
+        if (!program.hasFiles) {
+            return;
+        }
+        assertThat(rootOf(group, former)).doesNotExist();
+        if (!group.layout.isDeleted) {
+            assertThat(List.copyOf(group.files))
+                    .as("Rule 5: other servers hold the files of %s", group.id)
+                    .allMatch(name -> program.servers.stream().anyMatch(server -> holds(rootOf(group, server), name)));
+        }
+    }
+
+    /** The kept file comes first, because it may be published meanwhile. */
+    private static boolean holds(Path root, String name) {
+        Sha256 content = Sha256.of(Sha256.newDigest().digest(name.getBytes(UTF_8)));
+        return Files.exists(root.resolve(".filereplication/kept").resolve(Names.of(FilePath.of(name), content)))
+                || Files.exists(root.resolve(name));
     }
 
     private void checkCosts() {
@@ -249,6 +304,10 @@ final class GroupChecks implements AutoCloseable {
 
     private static Path homeOf(Group group, MultiGroupServer server) {
         return server.dataDirectory.resolve("groups/" + group.id.getUuid());
+    }
+
+    private static Path rootOf(Group group, MultiGroupServer server) {
+        return homeOf(group, server).resolve("files");
     }
 
     private static RaftGroupId fileGroupOf(Group group) {

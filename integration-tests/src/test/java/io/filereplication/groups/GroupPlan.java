@@ -2,7 +2,9 @@ package io.filereplication.groups;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.TreeSet;
 import java.util.stream.IntStream;
 
 /**
@@ -16,15 +18,48 @@ final class GroupPlan {
 
     private final SplittableRandom random;
     private final List<GroupStep> steps = new ArrayList<>();
-    private final List<Layout> groups = new ArrayList<>();
+    private final List<Planned> groups = new ArrayList<>();
     private int current;
     private int stopped = NONE;
+
+    /** A group, and the past of its id. */
+    private static final class Planned {
+        Layout layout;
+        /** The servers that have had a group of this id. */
+        final Set<Integer> visited = new TreeSet<>();
+        /** Those of them that have not deleted the files since. */
+        final Set<Integer> storing = new TreeSet<>();
+        /** The servers that the group has left since it was last created or added again. */
+        final Set<Integer> left = new TreeSet<>();
+        /** True if a server has deleted the files of the deleted group, which then cannot be added again. */
+        boolean isGivenUp;
+
+        Planned(List<Integer> voters) {
+            begin(voters);
+        }
+
+        void begin(List<Integer> voters) {
+            layout = new Layout(voters);
+            isGivenUp = false;
+            voters.forEach(this::visit);
+        }
+
+        void visit(int server) {
+            visited.add(server);
+            storing.add(server);
+            left.remove(server);
+        }
+
+        List<Integer> formerMembers() {
+            return storing.stream().filter(server -> !layout.livesOn(server)).toList();
+        }
+    }
 
     private GroupPlan(long seed) {
         random = new SplittableRandom(seed);
     }
 
-    /** Returns at least {@code length} random steps, followed by the deletion of all groups and a restart. */
+    /** Returns at least {@code length} random steps, followed by the deletion of all groups and their files. */
     static List<GroupStep> of(long seed, int length) {
         GroupPlan plan = new GroupPlan(seed);
         plan.create();
@@ -54,43 +89,51 @@ final class GroupPlan {
     }
 
     private void create() {
-        List<Integer> voters = new ArrayList<>(runningServers());
-        int size = random.nextBoolean() ? 1 : 3;
-        while (voters.size() > size) {
-            voters.remove(random.nextInt(voters.size()));
-        }
+        List<Integer> voters = chooseVoters();
         current = groups.size();
-        groups.add(new Layout(voters));
+        groups.add(new Planned(voters));
         steps.add(new GroupStep.Create(current, voters));
         if (random.nextBoolean()) {
             steps.add(new GroupStep.Put(current));
         }
     }
 
-    private void change(Layout group) {
-        if (group.members().contains(stopped)) {
+    private List<Integer> chooseVoters() {
+        List<Integer> voters = new ArrayList<>(runningServers());
+        int size = random.nextBoolean() ? 1 : 3;
+        while (voters.size() > size) {
+            voters.remove(random.nextInt(voters.size()));
+        }
+        return voters;
+    }
+
+    private void change(Planned group) {
+        Layout layout = group.layout;
+        if (layout.members().contains(stopped)) {
             startStopped();
         }
+        if (layout.isDeleted) {
+            changeDeleted(group);
+            return;
+        }
         List<Integer> others = runningServers().stream()
-                .filter(server -> !group.livesOn(server))
+                .filter(server -> !layout.livesOn(server))
                 .toList();
         int dice = random.nextInt(100);
-        if (group.isDeleted) {
-            group.isDeleted = false;
-            steps.add(new GroupStep.AddAgain(current));
-        } else if (dice < 35 && !others.isEmpty()) {
-            int from = oneOf(List.copyOf(group.voters));
-            join(group, oneOf(others), false);
-            leave(group, from);
-        } else if (dice < 50 && !others.isEmpty()) {
-            join(group, oneOf(others), random.nextBoolean());
-        } else if (dice < 70 && group.members().size() > 1) {
-            leave(group, oneOf(group.voters.size() > 1 ? group.members() : List.copyOf(group.listeners)));
+        if (dice < 35 && !others.isEmpty()) {
+            move(group, newMember(group, others));
+        } else if (dice < 47 && !others.isEmpty()) {
+            join(group, newMember(group, others), random.nextBoolean());
+        } else if (dice < 62 && layout.members().size() > 1) {
+            leave(group, oneOf(layout.voters.size() > 1 ? layout.members() : List.copyOf(layout.listeners)));
+        } else if (dice < 72 && !group.formerMembers().isEmpty()) {
+            deleteFilesOfLiving(group, oneOf(group.formerMembers()));
         } else if (dice < 80) {
             startStopped();
             steps.add(new GroupStep.Put(current));
         } else {
-            group.isDeleted = true;
+            layout.isDeleted = true;
+            group.left.clear();
             steps.add(new GroupStep.Delete(current, random.nextBoolean()));
             if (random.nextBoolean()) {
                 check();
@@ -98,26 +141,94 @@ final class GroupPlan {
         }
     }
 
-    private void join(Layout group, int server, boolean asListener) {
-        group.add(server, asListener);
+    private void changeDeleted(Planned group) {
+        int dice = random.nextInt(100);
+        if (dice < 45 && !group.isGivenUp) {
+            group.layout.isDeleted = false;
+            steps.add(new GroupStep.AddAgain(current));
+        } else if (dice < 55 && !group.storing.isEmpty()) {
+            deleteFiles(group, oneOf(group.formerMembers()));
+        } else {
+            reuse(group, chooseVoters());
+        }
+    }
+
+    /** A server that still serves the deleted group would take a new group on a former member for its own. */
+    private void reuse(Planned group, List<Integer> voters) {
+        voters.stream().filter(group.storing::contains).forEach(server -> deleteFiles(group, server));
+        if (voters.stream().anyMatch(group.visited::contains)) {
+            check();
+        }
+        group.begin(voters);
+        steps.add(new GroupStep.Reuse(current, voters));
+        steps.add(new GroupStep.Put(current));
+    }
+
+    /** Prefers a server that has an earlier log of this id. */
+    private int newMember(Planned group, List<Integer> others) {
+        List<Integer> storing = others.stream().filter(group.storing::contains).toList();
+        return oneOf(storing.isEmpty() || random.nextBoolean() ? others : storing);
+    }
+
+    private void move(Planned group, int to) {
+        int from = oneOf(List.copyOf(group.layout.voters));
+        int dice = random.nextInt(4);
+        if (dice < 2) {
+            startStopped();
+        }
+        join(group, to, false);
+        leave(group, from);
+        if (dice == 0) {
+            stopped = from;
+            steps.addAll(List.of(new GroupStep.Stop(from), new GroupStep.CheckFiles(current)));
+        } else if (dice == 1) {
+            deleteFiles(group, from);
+        }
+    }
+
+    private void join(Planned group, int server, boolean asListener) {
+        group.layout.add(server, asListener);
+        group.visit(server);
         steps.add(new GroupStep.Join(current, server, asListener));
     }
 
-    private void leave(Layout group, int server) {
-        group.remove(server);
+    private void leave(Planned group, int server) {
+        group.layout.remove(server);
+        group.left.add(server);
         steps.add(new GroupStep.Leave(current, server, random.nextInt(3) == 0));
+    }
+
+    /** A server that the living group has left gets its proof without any further step. */
+    private void deleteFilesOfLiving(Planned group, int server) {
+        if (group.left.contains(server) && random.nextBoolean()) {
+            check();
+            group.storing.remove(server);
+            steps.add(new GroupStep.DeleteFiles(current, server, true));
+        } else {
+            deleteFiles(group, server);
+        }
+    }
+
+    private void deleteFiles(Planned group, int server) {
+        startStopped();
+        group.storing.remove(server);
+        group.isGivenUp = group.layout.isDeleted;
+        steps.add(new GroupStep.DeleteFiles(groups.indexOf(group), server, false));
     }
 
     private void addEnding() {
         check();
         for (int group = 0; group < groups.size(); group++) {
-            if (!groups.get(group).isDeleted) {
+            Layout layout = groups.get(group).layout;
+            if (!layout.isDeleted) {
+                layout.isDeleted = true;
                 steps.add(new GroupStep.Delete(group, false));
             }
         }
         check();
-        int restarted = groups.get(current).voters.first();
+        int restarted = groups.get(current).layout.voters.first();
         steps.addAll(List.of(new GroupStep.Stop(restarted), new GroupStep.Start(restarted), new GroupStep.Check()));
+        groups.forEach(group -> group.formerMembers().forEach(server -> deleteFiles(group, server)));
     }
 
     private void check() {

@@ -19,6 +19,16 @@ sealed interface GroupStep {
     /** Adds a deleted group to its last members. */
     record AddAgain(int group) implements GroupStep {}
 
+    /** Creates a new group with the id of a deleted one, on servers that store nothing of that id. */
+    record Reuse(int group, List<Integer> voters) implements GroupStep {}
+
+    /**
+     * Calls {@code deleteFiles} on a former member. All servers run before and after this step.
+     *
+     * @param isAlone true if all servers stop first, and only this one starts before the call
+     */
+    record DeleteFiles(int group, int server, boolean isAlone) implements GroupStep {}
+
     /** Waits until a put is acknowledged. All other puts run in the background, and may fail. */
     record Put(int group) implements GroupStep {}
 
@@ -28,4 +38,7 @@ sealed interface GroupStep {
 
     /** Waits until all rules hold. All servers are running. */
     record Check() implements GroupStep {}
+
+    /** Waits until the files of one group work, while the server that it has just left is stopped. */
+    record CheckFiles(int group) implements GroupStep {}
 }

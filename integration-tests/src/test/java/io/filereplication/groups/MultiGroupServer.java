@@ -27,7 +27,10 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage.StartupOption;
 import org.apache.ratis.util.TimeDuration;
 
-/** One server of the program. It uses only our builder, {@code asRaftServer()} and {@code files(id)}. */
+/**
+ * One server of the program. It uses only our builder, {@code asRaftServer()}, {@code files(id)} and
+ * {@code deleteFiles}.
+ */
 final class MultiGroupServer {
     private static final String LOOPBACK = "127.0.0.1";
 
@@ -85,6 +88,8 @@ final class MultiGroupServer {
         GrpcConfigKeys.Server.setHost(properties, LOOPBACK);
         GrpcConfigKeys.Server.setPort(properties, raftPort);
         RaftServerConfigKeys.Log.Appender.setInstallSnapshotEnabled(properties, !habits.transfersSnapshots());
+        // The default may be too short on an overloaded machine.
+        properties.set(FileReplicationConfigKeys.CLOSE_TIMEOUT_KEY, GroupChecks.TIMEOUT.toSeconds() + "s");
         if (habits.hasFiles() && habits.followsChecklist()) {
             // Ratis's default. A batch of log messages keeps its group in the heap, which would delay each seed.
             properties.set(GrpcConfigKeys.Server.LOG_MESSAGE_BATCH_DURATION_KEY, "5s");
@@ -112,6 +117,10 @@ final class MultiGroupServer {
 
     FileReplication files(RaftGroupId id) {
         return withFiles.files(id);
+    }
+
+    void deleteFiles(RaftGroupId id) throws IOException, InterruptedException {
+        withFiles.deleteFiles(id, GroupChecks.TIMEOUT);
     }
 
     /** Only the checks use this object. */

@@ -5,11 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
 import io.filereplication.disk.Trees;
+import io.filereplication.plugin.MemberChangeException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -47,15 +49,18 @@ final class Program {
 
     /** One group, with everything that was acknowledged in it. */
     static final class Group {
-        final RaftGroupId id = RaftGroupId.randomId();
+        final RaftGroupId id;
         final Layout layout;
         /** Each file contains its own name. */
         final Set<String> files = ConcurrentHashMap.newKeySet();
+        /** The acknowledged files of the earlier groups with this id. */
+        final Set<String> earlierFiles = new HashSet<>();
 
         int writes;
 
-        Group(Layout layout) {
-            this.layout = layout;
+        Group(RaftGroupId id, List<Integer> voters) {
+            this.id = id;
+            layout = new Layout(voters);
         }
     }
 
@@ -73,9 +78,9 @@ final class Program {
         }
     }
 
-    void take(GroupStep step) throws IOException {
+    void take(GroupStep step) throws IOException, InterruptedException {
         if (step instanceof GroupStep.Create create) {
-            groups.add(new Group(new Layout(create.voters())));
+            groups.add(new Group(RaftGroupId.randomId(), create.voters()));
             addToMembers(groups.get(create.group()));
         } else if (step instanceof GroupStep.Join join) {
             join(groups.get(join.group()), join.server(), join.asListener());
@@ -85,6 +90,12 @@ final class Program {
             delete(groups.get(delete.group()), delete.keepsDirectory());
         } else if (step instanceof GroupStep.AddAgain again) {
             addToMembers(groups.get(again.group()));
+        } else if (step instanceof GroupStep.Reuse reuse) {
+            reuse(reuse.group(), reuse.voters());
+        } else if (step instanceof GroupStep.DeleteFiles delete && delete.isAlone()) {
+            deleteFilesAlone(groups.get(delete.group()), delete.server());
+        } else if (step instanceof GroupStep.DeleteFiles delete) {
+            deleteFiles(groups.get(delete.group()), servers.get(delete.server()));
         } else if (step instanceof GroupStep.Put put) {
             awaitPut(groups.get(put.group()));
         } else if (step instanceof GroupStep.Stop stop) {
@@ -125,10 +136,55 @@ final class Program {
             member.remove(group.id, keepsDirectory);
         }
         if (!keepsDirectory) {
-            group.writes = 0;
-            // The log of a former member must not meet the new log of this group.
-            for (MultiGroupServer server : servers) {
-                Trees.delete(server.directoryOf(group.id));
+            deleteDirectories(group);
+        }
+    }
+
+    /** The log of a former member must not meet the new log of this group. */
+    private void deleteDirectories(Group group) throws IOException {
+        group.writes = 0;
+        for (MultiGroupServer server : servers) {
+            Trees.delete(server.directoryOf(group.id));
+        }
+    }
+
+    private void reuse(int number, List<Integer> voters) throws IOException {
+        Group earlier = groups.get(number);
+        deleteDirectories(earlier);
+        Group group = new Group(earlier.id, voters);
+        group.earlierFiles.addAll(earlier.earlierFiles);
+        group.earlierFiles.addAll(earlier.files);
+        groups.set(number, group);
+        addToMembers(group);
+    }
+
+    private void deleteFiles(Group group, MultiGroupServer server) throws IOException, InterruptedException {
+        if (group.layout.isDeleted) {
+            deleteDirectories(group);
+        } else {
+            Trees.delete(server.directoryOf(group.id));
+        }
+        if (hasFiles) {
+            server.deleteFiles(group.id);
+        }
+    }
+
+    private void deleteFilesAlone(Group group, int number) throws IOException, InterruptedException {
+        MultiGroupServer server = servers.get(number);
+        Trees.delete(server.directoryOf(group.id));
+        for (MultiGroupServer each : servers) {
+            each.stop();
+        }
+        restart(number);
+        try {
+            deleteFiles(group, server);
+        } catch (MemberChangeException e) {
+            throw new AssertionError("Rule 6: " + server + " needs no other server. " + e.getMessage(), e);
+        } finally {
+            for (int other = 0; other < servers.size(); other++) {
+                if (other != number) {
+                    restart(other);
+                }
             }
         }
     }
