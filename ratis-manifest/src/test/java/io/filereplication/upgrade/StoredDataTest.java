@@ -155,7 +155,13 @@ class StoredDataTest {
             n2.deleteFiles(StoredApplication.DELETED);
             assertThat(rootOf("n2", StoredApplication.DELETED)).doesNotExist();
 
-            assertHasFurtherFile(n1, "n1", StoredApplication.REUSED);
+            n1.move(StoredApplication.REUSED, n3);
+            n1.deleteFiles(StoredApplication.REUSED);
+            assertHasFurtherFile(n3, "n3", StoredApplication.REUSED);
+            assertThat(n3.files(StoredApplication.REUSED).get(FilePath.of("earlier.txt")))
+                    .isNull();
+            assertThat(rootOf("n3", StoredApplication.REUSED).resolve("earlier.txt"))
+                    .doesNotExist();
         }
     }
 
