@@ -39,6 +39,10 @@ public final class Reachability {
      * rounds, because members notice a restart or a repair at different times.
      */
     static final int STABLE_ROUNDS = 3;
+    /**
+     * The same for a report while files fill this node's link, on which TCP can starve a connection for many seconds.
+     */
+    private static final int STABLE_ROUNDS_OF_FULL_LINK = 60;
 
     private final NodeId self;
     private final MemberTransport voters;
@@ -49,6 +53,7 @@ public final class Reachability {
     private final Map<NodeId, Peer> peers = new TreeMap<>();
 
     private boolean hasSkippedRound;
+    private boolean isLinkFull;
     private Map<String, String> sites = Map.of();
 
     private static final class Port {
@@ -143,7 +148,8 @@ public final class Reachability {
                 peer.raft.silentRounds = Math.min(BLOCKED_ROUNDS, peer.raft.silentRounds + 1);
                 peer.data.silentRounds = Math.min(BLOCKED_ROUNDS, peer.data.silentRounds + 1);
                 Obstacle obstacle = obstacle(peer);
-                peer.obstacleRounds = obstacle == null ? 0 : Math.min(STABLE_ROUNDS, peer.obstacleRounds + 1);
+                peer.obstacleRounds =
+                        obstacle == null ? 0 : Math.min(STABLE_ROUNDS_OF_FULL_LINK, peer.obstacleRounds + 1);
                 peer.obstacle = obstacle;
             }
             all = new HashMap<>(peers);
@@ -325,10 +331,16 @@ public final class Reachability {
                 .toList();
     }
 
+    /** Sets whether this node has recently sent or received a chunk that took seconds. */
+    public synchronized void setLinkFull(boolean isFull) {
+        isLinkFull = isFull;
+    }
+
     private synchronized Map<NodeId, Obstacle> obstacles() {
         Map<NodeId, Obstacle> stable = new TreeMap<>();
         peers.forEach((id, peer) -> {
-            if (peer.obstacle != null && peer.obstacleRounds >= STABLE_ROUNDS) {
+            if (peer.obstacle != null
+                    && peer.obstacleRounds >= (isLinkFull ? STABLE_ROUNDS_OF_FULL_LINK : STABLE_ROUNDS)) {
                 stable.put(id, peer.obstacle);
             }
         });

@@ -245,6 +245,8 @@ final class GroupFiles {
         if (standstill.get().isPresent()) {
             replication.rejectWhile(standstill);
         }
+        voters.setLinkFull(context.node().capacity.sendsSlowly()
+                || context.node().dataConnections.receivesSlowly());
         quorum.check(voters.withoutFiles()).ifPresent(nodeHealth::putFailed);
         health.olderBuilds(voters.withoutReport());
         voters.arrange(chain, site);

@@ -109,14 +109,14 @@ final class SharedParts implements AutoCloseable {
             capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
-            portProbes = new PortProbes(probeThreads);
             staleConnections = new StaleConnectionFix(probeThreads);
             memberConnections =
                     new MemberConnections(properties, this.parameters, probeThreads::executeSoon, probeThreads);
             polls = new MemberPolls(self, memberConnections, probeThreads);
             admin = new AdminClient(properties, this.parameters, memberConnections);
             dataConnections = new DataConnections(
-                    self.value(), properties, this.parameters, settings.fetch(), portProbes::onFailure);
+                    self.value(), properties, this.parameters, settings.fetch(), this::onDataFailure);
+            portProbes = new PortProbes(probeThreads, dataConnections);
             secretsThread.execute(() -> {
                 secretsThread.execute(this::watchSecrets); // runs next, on the same thread
                 ServerSessions.loadAlgorithms();
@@ -125,6 +125,10 @@ final class SharedParts implements AutoCloseable {
             scheduler.close();
             throw e;
         }
+    }
+
+    private void onDataFailure(String address) {
+        portProbes.onFailure(address);
     }
 
     /**

@@ -5,6 +5,8 @@ import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.log.Reasons;
+import io.filereplication.wire.Protocol;
+import io.filereplication.workaround.ClientBytes;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -66,8 +68,8 @@ public final class DataConnections implements AutoCloseable {
      * @param name prefix of thread names and log lines
      * @param properties the server's properties. They are copied, and Ratis's idle timeout is replaced
      * @param parameters may contain a {@code TlsConf} and an {@link AddressBook}
-     * @param timeouts the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed, so it
-     *     gets the upper one
+     * @param timeouts the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed and sees
+     *     only complete messages, so it is set to the longest wait for one
      * @param onFailure gets the address of each connection that has failed. Must not block
      */
     public DataConnections(
@@ -82,9 +84,10 @@ public final class DataConnections implements AutoCloseable {
         this.properties = new RaftProperties(properties);
         this.parameters = parameters;
         RaftConfigKeys.DataStream.setType(this.properties, SupportedDataStreamType.NETTY);
+        Duration longestWait = timeouts.acknowledgementTimeout()
+                .plus(ClientBytes.areVisible() ? Protocol.MAX_MESSAGE_TIME : Duration.ZERO);
         RaftClientConfigKeys.DataStream.setRequestTimeout(
-                this.properties,
-                TimeDuration.valueOf(timeouts.acknowledgementTimeout().toMillis(), TimeUnit.MILLISECONDS));
+                this.properties, TimeDuration.valueOf(longestWait.toMillis(), TimeUnit.MILLISECONDS));
         NettyConfigKeys.DataStream.Client.setReconnectPolicy(this.properties, NO_RECONNECTS);
     }
 
@@ -142,6 +145,18 @@ public final class DataConnections implements AutoCloseable {
                     "The request for the data port of " + member.getId() + " failed: " + Reasons.ofRoot(e),
                     e);
         }
+    }
+
+    /** Returns true if bytes from the data port at {@code address} have arrived within {@code time}. */
+    synchronized boolean hasReceivedFrom(String address, Duration time) {
+        return connections.values().stream().anyMatch(each -> each.hasReceivedFrom(address, time));
+    }
+
+    /** Returns true if a recent chunk from any peer has taken several seconds. */
+    public synchronized boolean receivesSlowly() {
+        long now = System.nanoTime();
+        return connections.values().stream()
+                .anyMatch(each -> each.silenceLimit().isLinkSlow(now));
     }
 
     /** Closes the idle connections, among them those of former members and groups. Call this regularly. */

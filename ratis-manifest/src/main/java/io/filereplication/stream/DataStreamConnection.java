@@ -1,6 +1,7 @@
 package io.filereplication.stream;
 
 import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.Inflow;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
@@ -8,6 +9,7 @@ import io.filereplication.fetch.SilentPeerException;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Closer;
 import io.filereplication.log.Reasons;
+import io.filereplication.workaround.ClientBytes;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -49,8 +51,6 @@ final class DataStreamConnection {
     private static final int MAX_WAITING = 4_096;
     /** A rejected session replaces no younger connection, because each group gets one after a restart of the peer. */
     private static final Duration MIN_DOUBTED_AGE = Duration.ofSeconds(10);
-    /** The wait for a smaller message says nothing about the rate of the link. */
-    private static final int MIN_TIMED_BYTES = 64 << 10;
 
     private final String name;
     private final long createdNanos = System.nanoTime();
@@ -59,6 +59,7 @@ final class DataStreamConnection {
     private final @Nullable Parameters parameters;
     private final ThreadPoolExecutor connector;
     private final SilenceLimit silenceLimit;
+    private final Inflow inflow;
     private final Runnable onBroken;
     /**
      * Ratis's client has one group, so each group gets one that sends through {@link #client}. Only the connector
@@ -68,6 +69,7 @@ final class DataStreamConnection {
 
     private final Object lock = new Object();
     private @Nullable DataStreamClient client;
+    private int unsentRequests;
     private int openResponses;
     private long usedNanos = System.nanoTime();
     private boolean retired;
@@ -85,6 +87,7 @@ final class DataStreamConnection {
             Runnable onBroken) {
         this.onBroken = onBroken;
         this.silenceLimit = silenceLimit;
+        this.inflow = new Inflow(silenceLimit);
         this.name = owner + "->" + peer.getId() + "-" + lane.name().toLowerCase(Locale.ROOT);
         this.peer = peer;
         this.properties = properties;
@@ -104,6 +107,11 @@ final class DataStreamConnection {
 
     SilenceLimit silenceLimit() {
         return silenceLimit;
+    }
+
+    /** Returns true if this connection leads to {@code address}, and bytes have arrived on it within {@code time}. */
+    boolean hasReceivedFrom(String address, Duration time) {
+        return address().equals(address) && inflow.hasReceivedWithin(time, System.nanoTime());
     }
 
     boolean isUsable() {
@@ -126,12 +134,18 @@ final class DataStreamConnection {
     PeerTransport.@Nullable Response send(Caller caller, ByteBuffer request, Duration connectTimeout)
             throws FetchException {
         synchronized (lock) {
+            if (retired) {
+                return null;
+            }
             usedNanos = System.nanoTime();
+            unsentRequests++;
         }
         CompletableFuture<DataStreamInput> sent = new CompletableFuture<>();
+        var unused = sent.whenComplete((input, failure) -> onSent());
         try {
             connector.execute(() -> open(caller.group(), request, sent));
         } catch (RejectedExecutionException e) {
+            onSent();
             if (!isUsable()) {
                 return null;
             }
@@ -143,6 +157,12 @@ final class DataStreamConnection {
         StreamResponse response = new StreamResponse(caller, sent, connectTimeout);
         caller.responses().add(response);
         return response;
+    }
+
+    private void onSent() {
+        synchronized (lock) {
+            unsentRequests--;
+        }
     }
 
     /** Runs on the connector thread, where Ratis may block indefinitely. */
@@ -159,6 +179,7 @@ final class DataStreamConnection {
                                     .setDataStreamClientRpc(rpc)
                                     .build())
                     .streamReadOnly(request);
+            ClientBytes.watch(rpc, inflow);
             if (!sent.complete(input)) {
                 input.close();
                 release();
@@ -240,17 +261,33 @@ final class DataStreamConnection {
         close(unused);
     }
 
+    /** Retires a healthy connection, unless that would fail a request that has yet to be sent. */
+    private void retireUnlessSending() {
+        synchronized (lock) {
+            if (unsentRequests > 0) {
+                return;
+            }
+            retired = true;
+        }
+        retire();
+    }
+
     /** Closes the connection at once, also while it connects. */
     void close() {
+        DataStreamClient unused;
         DataStreamClient open;
         synchronized (lock) {
             retired = true;
+            unused = takeUnusedClient();
             open = client;
             client = null;
         }
         // Waiting requests fail immediately.
         connector.shutdownNow().forEach(Runnable::run);
-        close(open);
+        close(unused);
+        if (open != null) {
+            Closer.closeQuietly(open);
+        }
     }
 
     private void broken() {
@@ -270,6 +307,7 @@ final class DataStreamConnection {
     private void close(@Nullable DataStreamClient unused) {
         if (unused != null) {
             Closer.closeQuietly(unused);
+            ClientBytes.endStreams(unused.getClientRpc());
         }
     }
 
@@ -292,8 +330,8 @@ final class DataStreamConnection {
         private @Nullable DataStreamInput opened;
         /** A read without a reply yet. It is never cancelled, because its reply would then never be released. */
         private @Nullable CompletableFuture<ReferenceCountedObject<DataStreamReply>> pending;
-        /** The start of {@link #pending}. */
-        private long pendingNanos;
+        /** The wait for {@link #pending}, or for the latest reply. */
+        private Inflow.Wait wait = inflow.startWait(System.nanoTime());
 
         private final Caller caller;
         private final AtomicBoolean isEnded = new AtomicBoolean();
@@ -320,7 +358,7 @@ final class DataStreamConnection {
             }
             if (pending == null) {
                 pending = input.readAsync();
-                pendingNanos = System.nanoTime();
+                wait = inflow.startWait(System.nanoTime());
             }
             try {
                 ReferenceCountedObject<DataStreamReply> reply = awaitReply(pending, timeout);
@@ -328,9 +366,7 @@ final class DataStreamConnection {
                     return null;
                 }
                 pending = null;
-                if (reply.get().getDataLength() >= MIN_TIMED_BYTES) {
-                    silenceLimit.waited(System.nanoTime() - pendingNanos, System.nanoTime());
-                }
+                wait.end(reply.get().getDataLength(), System.nanoTime());
                 return packet(reply);
             } catch (ExecutionException e) {
                 pending = null;
@@ -339,12 +375,17 @@ final class DataStreamConnection {
                 }
                 broken();
                 if (e.getCause() instanceof TimeoutIOException) {
-                    // Ratis's own idle timeout, of a response that was not read meanwhile.
+                    // Ratis's own idle timeout, which only a response without a reader reaches.
                     throw new SilentPeerException("No data arrived on " + name + ": " + Reasons.of(e), e);
                 }
                 throw new FetchException(
                         FetchException.Kind.UNREACHABLE, "The response on " + name + " broke off: " + Reasons.of(e), e);
             }
+        }
+
+        @Override
+        public long receivingNanos() {
+            return wait.receivingNanos();
         }
 
         private FetchException ended() {
@@ -360,7 +401,7 @@ final class DataStreamConnection {
                 if (nanosUntilSilent() <= 0) {
                     // Ratis does not report a reset of the connection.
                     broken();
-                    long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - pendingNanos);
+                    long millis = TimeUnit.NANOSECONDS.toMillis(wait.silentNanos(System.nanoTime()));
                     throw new SilentPeerException("No data arrived on " + name + " for " + millis + " ms");
                 }
                 if (until - System.nanoTime() <= 0) {
@@ -388,8 +429,7 @@ final class DataStreamConnection {
         }
 
         private long nanosUntilSilent() {
-            long now = System.nanoTime();
-            return silenceLimit.nanos(now) - (now - pendingNanos);
+            return wait.nanosUntilSilent(System.nanoTime());
         }
 
         private @Nullable DataStreamInput awaitOpening(Duration timeout) throws FetchException, InterruptedException {
@@ -432,6 +472,9 @@ final class DataStreamConnection {
 
         @Override
         public void close() {
+            if (pending != null && System.nanoTime() - startNanos >= Inflow.SLOW_RESPONSE.toNanos()) {
+                retireUnlessSending();
+            }
             abort();
             if (pending != null) {
                 var unused = pending.thenAccept(ReferenceCountedObject::release);

@@ -136,6 +136,11 @@ public final class DataStreamServing implements DataStreamApi.Resolver {
             }
 
             @Override
+            public long writeMark() {
+                return PendingWrites.mark(stream);
+            }
+
+            @Override
             public void afterSends(Runnable action) {
                 PendingWrites.afterAll(stream, action);
             }

@@ -15,9 +15,9 @@ import org.apache.ratis.protocol.RaftPeer;
  * responses, and is rebuilt after a failure.
  *
  * <p>Ratis connects inside the call that sends, without a timeout. Requests are therefore sent on the connection's own
- * thread, and callers wait with their own timeouts. If a response times out, its connection is retired: its other
- * responses may finish, but no new requests are sent on it. If a message fails authentication, this group's responses
- * on the connection also end at once. A group never ends the responses of another group.
+ * thread, and callers wait with their own timeouts. If a response times out, or a slow one is abandoned, its connection
+ * is retired: its other responses may finish, but no new requests are sent on it. If a message fails authentication,
+ * this group's responses on the connection also end at once. A group never ends the responses of another group.
  */
 public final class DataStreamTransport implements PeerTransport {
     private final DataStreamConnection.Caller caller;

@@ -19,6 +19,8 @@ import org.apache.ratis.util.NetUtils;
  * connections of a restart would grow with its duration. The Raft port still shows if that server stops, and a failed
  * data connection ends that pause.
  *
+ * <p>A port whose bytes arrive passes without a probe, which could time out on a full link.
+ *
  * <p>Older builds would count and log a probe of the file protocol as a rejected request.
  *
  * <p>Thread-safe. Never blocks.
@@ -28,18 +30,22 @@ public final class PortProbes {
     /** Less than the interval of a group's probes. */
     private static final Duration SHARED_FOR = Duration.ofMillis(700);
 
+    private static final Duration RECENT_BYTES = Duration.ofSeconds(2);
+
     /** A group without a quorum stops the probes of the others for at most this long after the server's start. */
     static final Duration MAX_START = Duration.ofMinutes(1);
 
     private final Scheduler scheduler;
+    private final DataConnections connections;
     private final Deadline start;
     private final AtomicInteger startingGroups = new AtomicInteger();
     /** Guarded by this object. */
     private final Map<String, CompletableFuture<Void>> recent = new HashMap<>();
 
     /** The workers of {@code scheduler} resolve names and connect. */
-    public PortProbes(Scheduler scheduler) {
+    public PortProbes(Scheduler scheduler, DataConnections connections) {
         this.scheduler = scheduler;
+        this.connections = connections;
         this.start = new Deadline(scheduler, MAX_START);
     }
 
@@ -49,8 +55,14 @@ public final class PortProbes {
         var unused = started.whenComplete((done, failure) -> startingGroups.decrementAndGet());
     }
 
-    /** Completes when {@code address} has accepted a connection. */
-    public synchronized CompletableFuture<Void> connect(String address) {
+    /** Completes when {@code address} has accepted a connection, or at once if it has just sent bytes. */
+    public CompletableFuture<Void> connect(String address) {
+        return connections.hasReceivedFrom(address, RECENT_BYTES)
+                ? CompletableFuture.completedFuture(null)
+                : probe(address);
+    }
+
+    private synchronized CompletableFuture<Void> probe(String address) {
         CompletableFuture<Void> probe = recent.get(address);
         if (probe != null) {
             return probe;

@@ -1,11 +1,17 @@
 package io.filereplication.workaround;
 
 import java.nio.channels.WritableByteChannel;
+import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.thirdparty.io.netty.buffer.Unpooled;
+import org.apache.ratis.thirdparty.io.netty.channel.Channel;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelFuture;
 import org.apache.ratis.thirdparty.io.netty.channel.ChannelHandlerContext;
+import org.apache.ratis.thirdparty.io.netty.channel.ChannelOutboundBuffer;
 
-/** Finds the end of a response's writes. After an interrupt, Ratis 3.3.0 returns while Netty still reads the buffer. */
+/**
+ * Observes the writes of a response. Ratis 3.3.0 shows no progress within a write, and after an interrupt it returns
+ * while Netty still reads the buffer.
+ */
 public final class PendingWrites {
     private PendingWrites() {}
 
@@ -14,7 +20,7 @@ public final class PendingWrites {
      * workaround is off, or if the application has wrapped Ratis's stream. Never blocks.
      */
     public static void afterAll(WritableByteChannel stream, Runnable action) {
-        if (!stream.getClass().getName().endsWith("ReadStreamManagement$ReadStream")) {
+        if (!isOfRatis(stream)) {
             return;
         }
         PrivateAccess.PENDING_WRITES.use("data stream", ratis -> {
@@ -27,5 +33,28 @@ public final class PendingWrites {
                 var unused = last.addListener(ended -> action.run());
             }
         });
+    }
+
+    /**
+     * Returns a number that changes while the socket of {@code stream} takes bytes, or a constant in the cases in which
+     * {@link #afterAll} does nothing. Never blocks.
+     */
+    public static long mark(WritableByteChannel stream) {
+        AtomicLong mark = new AtomicLong();
+        if (isOfRatis(stream)) {
+            PrivateAccess.PENDING_WRITES.use("data stream", ratis -> {
+                Channel connection = ((ChannelHandlerContext) ratis.call(stream, "ctx")).channel();
+                ChannelOutboundBuffer unsent = connection.unsafe().outboundBuffer();
+                // These reads race with the event loop, which is harmless: the values are only compared.
+                if (unsent != null) {
+                    mark.set(System.identityHashCode(unsent.current()) + unsent.currentProgress());
+                }
+            });
+        }
+        return mark.get();
+    }
+
+    private static boolean isOfRatis(WritableByteChannel stream) {
+        return stream.getClass().getName().endsWith("ReadStreamManagement$ReadStream");
     }
 }

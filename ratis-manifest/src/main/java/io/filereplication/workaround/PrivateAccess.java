@@ -91,9 +91,17 @@ public final class PrivateAccess {
             field("netty.server.NettyServerStreamRpc", "channelFuture", Future.class));
 
     static final PrivateAccess PENDING_WRITES = new PrivateAccess(
-            "each transfer that breaks off holds 1 MiB of direct memory until a garbage collection",
+            "each transfer that breaks off holds 1 MiB of direct memory until a garbage collection, and a transfer breaks off if 1 MiB takes 30 s",
             "do not set -XX:+DisableExplicitGC",
             field("netty.server.ReadStreamManagement$ReadStream", "ctx", Object.class));
+
+    static final PrivateAccess CLIENT_BYTES = new PrivateAccess(
+            "a fetch fails if its first MiB takes more than 3 s",
+            "raise file.replication.fetch.response.timeout on slow links",
+            field("netty.client.NettyClientStreamRpc", "connection", Object.class),
+            method("netty.client.NettyClientStreamRpc$Connection", "getChannelFuture", Future.class),
+            field("netty.client.NettyClientStreamRpc", "readStreams", Map.class),
+            method("netty.client.ClientReadStream", "completeExceptionally", void.class, Throwable.class));
 
     static final PrivateAccess PEER_CHANNEL = new PrivateAccess(
             "writes stop for minutes if a firewall forgets an idle connection",
@@ -158,6 +166,7 @@ public final class PrivateAccess {
             CLIENT_CHANNEL,
             ACCEPT_LOG,
             PENDING_WRITES,
+            CLIENT_BYTES,
             PEER_CHANNEL,
             CACHE_EVICTION,
             SERVER_LIFE_CYCLE);

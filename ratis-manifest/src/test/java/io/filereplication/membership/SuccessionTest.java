@@ -166,6 +166,18 @@ final class SuccessionTest {
                 .toList();
     }
 
+    @Test
+    void aNodeWithAFullLinkReportsABlockedPortOnlyAfterAMinute() {
+        start(3);
+        nodes.get(2).reachability.setLinkFull(true);
+        block(3, 2, Port.RAFT);
+
+        runRounds(55);
+        assertThat(problems(2)).isEmpty();
+        runRounds(15);
+        assertThat(problems(2)).hasSize(1);
+    }
+
     @ParameterizedTest
     @EnumSource
     void aLeaderWithABlockedInboundPortTransfersLeadershipExactlyOnce(Port port) {

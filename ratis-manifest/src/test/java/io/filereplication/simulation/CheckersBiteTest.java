@@ -76,13 +76,11 @@ final class CheckersBiteTest {
             new Bug(
                     "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
-                    "bytes of no registered version",
-                    3),
+                    "bytes of no registered version", 4),
             new Bug(
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
-                    "but lacks|other bytes|its bytes differ",
-                    39),
+                    "but lacks|other bytes|its bytes differ", 60),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
@@ -99,12 +97,11 @@ final class CheckersBiteTest {
                     "emptied although",
                     4),
             new Bug("an installed snapshot triggers nothing", BrokenManifest::ignoresInstalls, "but lacks", 21),
-            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 19),
+            new Bug("the origin never repairs itself", BrokenFiles::originTrustsItself, "does not come to rest", 27),
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
-                    "no registered version after a restart",
-                    7),
+                    "no registered version after a restart", 9),
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
@@ -117,37 +114,34 @@ final class CheckersBiteTest {
             new Bug(
                     "(views) a follower misses the deletes of a change",
                     BrokenViews::missesDeletes,
-                    "a followed view is not the manifest"),
+                    "a followed view is not the manifest", 2),
             new Bug(
                     "(views) a follower takes its first view for current",
                     BrokenViews::staysAtItsFirstView,
                     "acquireCurrent lacks"),
             new Bug("a page error ends the scans", BrokenManifest::pageErrorEndsScans, "does not come to rest"),
-            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 60),
+            new Bug("staleness looks like corruption", BrokenFiles::servesWhatItHas, "taken for corrupt", 61),
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
-                    "peers are told to ask again",
-                    21),
+                    "peers are told to ask again", 24),
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
-                    "a part of a change",
-                    12),
+                    "a part of a change", 39),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
-                    "does not come to rest",
-                    15),
-            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 7),
-            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 33),
-            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 9),
-            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 24),
+                    "does not come to rest", 18),
+            new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 14),
+            new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 34),
+            new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 21),
+            new Bug("closing waits for fetches", BrokenPeers::ignoresInterrupts, "closing the puller took", 32),
             new Bug("deletes are forgotten at a restart", BrokenFiles::forgetsWhatToRemove, "too much", 9),
             new Bug("what was received in vain leaks", BrokenFiles::neverCollects, "left over in", 2),
-            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 9),
+            new Bug("empty files never replicate", BrokenFiles::refusesEmptyFiles, "it lacks .*\\(0 bytes", 15),
             new Bug("retries sleep inside the worker", BrokenPeers::sleepsOnRetries, "A worker sleeps"),
-            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 31),
+            new Bug("the origin is asked first by everybody", BrokenPeers::originFirstAlways, "is asked first", 33),
             new Bug(
                     "(operating) a pause is ignored",
                     BrokenOperations::ignoresPauses,
@@ -161,18 +155,15 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
-                    "whose log has failed",
-                    21),
+                    "whose log has failed", 29),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
-                    "although no worker has one|closing the puller took",
-                    285),
+                    "although no worker has one|closing the puller took", 305),
             new Bug(
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
-                    "the last event of",
-                    5),
+                    "the last event of", 15),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
@@ -191,8 +182,7 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
-                    "still shows an older version",
-                    9),
+                    "still shows an older version", 15),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -211,8 +201,7 @@ final class CheckersBiteTest {
             new Bug(
                     "kept files are deleted after the log was lost",
                     BrokenManifest::hidesItsHistory,
-                    "deleted although it belongs to another history",
-                    5),
+                    "deleted although it belongs to another history", 9),
             new Bug(
                     "a kept file is deleted that a registered file needs",
                     BrokenFiles::collectsNeededFiles,

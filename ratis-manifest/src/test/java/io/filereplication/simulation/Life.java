@@ -58,6 +58,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Random;
 import java.util.Set;
@@ -127,6 +128,8 @@ final class Life {
     private @Nullable TrashRequests trash;
     private @Nullable Calls calls;
     private @Nullable NodeHealth nodeHealth;
+    private @Nullable PeerHealth peerHealth;
+    private Optional<String> stalledPut = Optional.empty();
     private @Nullable VirtualScheduler client;
     /** The voters that the write quorum has read, by round. */
     private final NavigableMap<Long, Set<Set<NodeId>>> votersByRound = new TreeMap<>();
@@ -215,6 +218,7 @@ final class Life {
         store = opened;
         files = world.variant().files(new WatchedFiles(node, opened), node);
         PeerHealth health = new PeerHealth(scheduler);
+        peerHealth = health;
         Membership members = membership(voters -> {});
         writer = new Writer(
                 node.id(),
@@ -370,8 +374,17 @@ final class Life {
 
     /** Lets the puts time out, as the monitor of a group does. */
     private void checkWrites(WriteQuorum quorum) {
-        var unused = quorum.check(Map.of());
+        stalledPut = quorum.check(Map.of());
         scheduler.schedule(Duration.ofSeconds(1), () -> checkWrites(quorum));
+    }
+
+    /** The reason that the status of a real node would give for a put without progress. */
+    Optional<String> stalledPut() {
+        return stalledPut;
+    }
+
+    PeerHealth.Condition condition(NodeId peer) {
+        return Objects.requireNonNull(peerHealth, "The files are not open yet").condition(peer);
     }
 
     private CompletableFuture<?> endRound(long round) {

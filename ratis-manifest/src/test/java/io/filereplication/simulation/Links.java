@@ -1,6 +1,8 @@
 package io.filereplication.simulation;
 
 import io.filereplication.NodeId;
+import io.filereplication.fetch.FetchConfig;
+import io.filereplication.fetch.Inflow;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.SilenceLimit;
 import java.time.Duration;
@@ -20,6 +22,8 @@ import org.jspecify.annotations.Nullable;
  * their other end holds back.
  */
 final class Links {
+    private static final long READ_NANOS = 50_000_000;
+
     /** One of the connections between two nodes, in the direction of the responses. */
     record Connection(NodeId from, NodeId to, Lane lane) {}
 
@@ -34,6 +38,76 @@ final class Links {
     }
 
     private record Link(Direction up, Direction down) {}
+
+    /** One TCP connection, with the rules of the real transport. A retired one closes after its last response. */
+    final class Socket {
+        private final Connection connection;
+        private final SilenceLimit silenceLimit;
+        private final Inflow inflow;
+        private double carriedBytes;
+        private boolean isWithinMessage;
+        private int responses;
+        private boolean isRetired;
+
+        private Socket(Connection connection, SilenceLimit silenceLimit) {
+            this.connection = connection;
+            this.silenceLimit = silenceLimit;
+            this.inflow = new Inflow(silenceLimit);
+        }
+
+        /** The bytes that have arrived until now. */
+        Inflow inflow() {
+            update();
+            return inflow;
+        }
+
+        long carriedBytes() {
+            update();
+            return (long) carriedBytes;
+        }
+
+        /** Reads the bytes that have arrived, at most once in {@link #READ_NANOS}, which saves much computing. */
+        void update() {
+            if (kernel.now() - movedAt >= READ_NANOS) {
+                move();
+            }
+        }
+
+        private void add(double bytes) {
+            long before = (long) carriedBytes;
+            carriedBytes += bytes;
+            inflow.onBytes((long) carriedBytes - before, kernel.now());
+        }
+
+        private void startMessage() {
+            if (!isWithinMessage) {
+                isWithinMessage = true;
+                add(0);
+            }
+        }
+
+        private void endMessage() {
+            isWithinMessage = false;
+            inflow.onMessageEnd();
+        }
+
+        void retire() {
+            isRetired = true;
+        }
+
+        /** Ends a response. */
+        void release() {
+            responses--;
+            if (isClosed() && flows.containsKey(this)) {
+                move();
+                plan();
+            }
+        }
+
+        boolean isClosed() {
+            return isRetired && responses == 0;
+        }
+    }
 
     private record Message(int bytes, BooleanSupplier isDropped, Runnable onEnd) {}
 
@@ -53,13 +127,23 @@ final class Links {
 
     private final Kernel kernel;
     private final Map<NodeId, Link> links = new TreeMap<>();
-    private final Map<Connection, Flow> flows = new LinkedHashMap<>();
-    private final Map<Connection, SilenceLimit> silenceLimits = new LinkedHashMap<>();
+    private final Map<Socket, Flow> flows = new LinkedHashMap<>();
+    private final Map<Connection, Socket> sockets = new LinkedHashMap<>();
+    private long delayNanos;
     private long movedAt;
     private Kernel.@Nullable Alarm nextEnd;
 
     Links(Kernel kernel) {
         this.kernel = kernel;
+    }
+
+    /** Sets the time that each message travels in one direction, in addition to its time on the links. */
+    void delay(Duration oneWay) {
+        delayNanos = oneWay.toNanos();
+    }
+
+    long delayNanos() {
+        return delayNanos;
     }
 
     /** Gives the node a link, or changes its rate. */
@@ -75,27 +159,40 @@ final class Links {
      * Runs {@code onEnd}, which must not make a step, when the message has passed both links or was dropped. That is at
      * once if the nodes have no links.
      */
-    void carry(Connection connection, int bytes, BooleanSupplier isDropped, Runnable onEnd) {
+    void carry(Socket socket, int bytes, BooleanSupplier isDropped, Runnable onEnd) {
         if (links.isEmpty()) {
             onEnd.run();
             return;
         }
         move();
         flows.computeIfAbsent(
-                        connection,
-                        c -> new Flow(link(c.from()).up(), link(c.to()).down()))
+                        socket,
+                        key -> new Flow(
+                                link(socket.connection.from()).up(),
+                                link(socket.connection.to()).down()))
                 .messages
                 .add(new Message(bytes, isDropped, onEnd));
         plan();
     }
 
-    /** The idle timeout that the real transport has for this connection; null if the nodes have no links. */
-    @Nullable
-    SilenceLimit silenceLimit(Connection connection) {
-        return links.isEmpty()
-                ? null
-                : silenceLimits.computeIfAbsent(
-                        connection, c -> new SilenceLimit(Duration.ofSeconds(3), Duration.ofSeconds(15)));
+    /** Returns the socket for one more response, which must release it. */
+    Socket open(Connection connection) {
+        Socket socket = sockets.get(connection);
+        if (socket == null || socket.isRetired) {
+            FetchConfig timeouts = FetchConfig.defaults();
+            SilenceLimit limit = socket == null
+                    ? new SilenceLimit(timeouts.silenceLimit(), timeouts.acknowledgementTimeout())
+                    : socket.silenceLimit;
+            socket = new Socket(connection, limit);
+            sockets.put(connection, socket);
+        }
+        socket.responses++;
+        return socket;
+    }
+
+    /** Without links, messages take no time, and only the fetcher's own timeouts apply. */
+    boolean exist() {
+        return !links.isEmpty();
     }
 
     long sentBytes(NodeId node) {
@@ -123,22 +220,29 @@ final class Links {
     private void move() {
         long nanos = kernel.now() - movedAt;
         movedAt = kernel.now();
-        for (Flow flow : flows.values()) {
+        flows.forEach((socket, flow) -> {
             double bytes = nanos * flow.bytesPerNano;
             flow.doneBytes += bytes;
             flow.path.forEach(direction -> direction.carriedBytes += bytes);
-        }
+            if (!flow.messages.element().isDropped().getAsBoolean()) {
+                socket.add(bytes);
+            }
+        });
     }
 
     /** Ends the messages that have passed, divides the rates anew, and sets the alarm for the next end. */
     private void plan() {
         List<Message> ended = new ArrayList<>();
-        for (Flow flow : flows.values()) {
+        flows.forEach((socket, flow) -> {
             while (!flow.messages.isEmpty() && hasEnded(flow, flow.messages.element())) {
                 ended.add(flow.messages.remove());
                 flow.doneBytes = 0;
+                socket.endMessage();
             }
-        }
+            if (!flow.messages.isEmpty()) {
+                socket.startMessage();
+            }
+        });
         flows.values().removeIf(flow -> flow.messages.isEmpty());
         divide();
         if (nextEnd != null) {

@@ -61,7 +61,7 @@ final class LinksTest {
     private void send(Kernel kernel, Links links, NodeId from, NodeId to, int bytes) {
         long begun = kernel.now();
         links.carry(
-                new Links.Connection(from, to, Lane.BULK),
+                links.open(new Links.Connection(from, to, Lane.BULK)),
                 bytes,
                 () -> false,
                 () -> ends.add(from + " to " + to + " at " + Math.round((kernel.now() - begun) / 1e6) + " ms"));

@@ -70,7 +70,7 @@ final class Network {
     }
 
     long latency() {
-        return faults.between(LEAST_LATENCY, MAX_LATENCY);
+        return links.delayNanos() + faults.between(LEAST_LATENCY, MAX_LATENCY);
     }
 
     /** The way out of one life of {@code node}. */

@@ -1,9 +1,9 @@
 package io.filereplication.simulation;
 
 import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.Inflow;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
-import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
 import io.filereplication.serve.AnswerChannel;
 import java.io.IOException;
@@ -23,7 +23,6 @@ final class SimulatedExchange implements PeerTransport.Response {
 
     private static final long LONG_DELAY = 4_000_000_000L;
     private static final long IDLE_BREAK = 3_000_000_000L;
-    private static final int MIN_TIMED_BYTES = 64 << 10;
 
     private final Kernel kernel;
     private final Faults faults;
@@ -31,7 +30,8 @@ final class SimulatedExchange implements PeerTransport.Response {
     private final SimulatedNode client;
     private final SimulatedNode server;
     private final SimulatedProcess serving;
-    private final Links.Connection connection;
+    private final Links.Socket socket;
+    private final long sentAt;
     private final Consumer<SimulatedExchange> onClose;
     private final List<Message> underWay = new ArrayList<>();
     private final Signal changed = new Signal();
@@ -45,8 +45,10 @@ final class SimulatedExchange implements PeerTransport.Response {
     private int openPackets;
     /** Messages that have not passed the links yet. The sender waits for one before it sends the next. */
     private int onLinks;
-    /** Since when the reader waits for the next message; -1 if it does not. */
-    private long awaitedSince = -1;
+    /** The wait for the next message, or for the latest one. Null without links. */
+    private Inflow.@Nullable Wait wait;
+
+    private boolean isWaiting;
 
     /** A message under way, and what happened to it. */
     private static final class Message {
@@ -75,7 +77,8 @@ final class SimulatedExchange implements PeerTransport.Response {
         this.client = client;
         this.server = server;
         this.serving = server.process();
-        this.connection = new Links.Connection(server.id(), client.id(), lane);
+        this.socket = network.links().open(new Links.Connection(server.id(), client.id(), lane));
+        this.sentAt = kernel.now();
         this.onClose = onClose;
     }
 
@@ -94,7 +97,17 @@ final class SimulatedExchange implements PeerTransport.Response {
 
     /** The channel for the task that answers; what others send on it must not wait, because they may hold its lock. */
     AnswerChannel channelFor(Task answering) {
-        return message -> send(message, kernel.current() == answering);
+        return new AnswerChannel() {
+            @Override
+            public void send(ByteBuffer message) throws IOException {
+                SimulatedExchange.this.send(message, kernel.current() == answering);
+            }
+
+            @Override
+            public long writeMark() {
+                return socket.carriedBytes();
+            }
+        };
     }
 
     private void send(ByteBuffer message, boolean mayWait) throws IOException {
@@ -109,13 +122,13 @@ final class SimulatedExchange implements PeerTransport.Response {
                 throw new InterruptedIOException("The answer was given up");
             }
         }
-        if (broken) {
+        if (broken || socket.isClosed()) {
             throw new IOException("The connection broke");
         }
         byte[] bytes = new byte[message.remaining()];
         message.duplicate().get(bytes);
         onLinks++;
-        network.links().carry(connection, bytes.length, this::isDropped, () -> {
+        network.links().carry(socket, bytes.length, this::isDropped, () -> {
             onLinks--;
             if (!closed
                     && !broken
@@ -127,7 +140,11 @@ final class SimulatedExchange implements PeerTransport.Response {
     }
 
     private boolean isDropped() {
-        return broken || serving.hasEnded() || client.process().hasEnded() || network.isCut(client.id(), server.id());
+        return broken
+                || socket.isClosed()
+                || serving.hasEnded()
+                || client.process().hasEnded()
+                || network.isCut(client.id(), server.id());
     }
 
     private void put(byte[] bytes) {
@@ -175,8 +192,10 @@ final class SimulatedExchange implements PeerTransport.Response {
         kernel.throwIfInterrupted();
         kernel.step("next", underWay.size());
         long until = kernel.now() + timeout.toNanos();
-        SilenceLimit silence = network.links().silenceLimit(connection);
-        awaitedSince = awaitedSince < 0 ? kernel.now() : awaitedSince;
+        if (!isWaiting && network.links().exist()) {
+            isWaiting = true;
+            wait = socket.inflow().startWait(kernel.now());
+        }
         while (true) {
             if (broken || closed) {
                 throw new FetchException(FetchException.Kind.UNREACHABLE, server.id() + ": the connection broke");
@@ -187,10 +206,10 @@ final class SimulatedExchange implements PeerTransport.Response {
                 kernel.signal(changed);
                 PeerTransport.Packet packet = take(first);
                 if (packet != null) {
-                    if (silence != null && first.bytes.length >= MIN_TIMED_BYTES) {
-                        silence.waited(kernel.now() - awaitedSince, kernel.now());
+                    if (wait != null) {
+                        wait.end(first.bytes.length, kernel.now());
                     }
-                    awaitedSince = -1;
+                    isWaiting = false;
                     return packet;
                 }
                 continue;
@@ -202,7 +221,9 @@ final class SimulatedExchange implements PeerTransport.Response {
                 kernel.sleep(Duration.ofNanos(Math.min(IDLE_BREAK, Math.max(1, until - kernel.now()))));
                 throw new FetchException(FetchException.Kind.UNREACHABLE, server.id() + " died");
             }
-            if (silence != null && kernel.now() - awaitedSince >= silence.nanos(kernel.now())) {
+            socket.update();
+            if (wait != null && wait.nanosUntilSilent(kernel.now()) <= 0) {
+                socket.retire();
                 throw new SilentPeerException(server.id() + ": no data arrived");
             }
             long left = (first == null ? until : Math.min(until, first.arrival)) - kernel.now();
@@ -215,6 +236,11 @@ final class SimulatedExchange implements PeerTransport.Response {
             }
             kernel.awaitInterruptibly(changed, Math.max(1, left));
         }
+    }
+
+    @Override
+    public long receivingNanos() {
+        return wait == null ? 0 : wait.receivingNanos();
     }
 
     /** What arrives as {@code message}; null when nothing does. */
@@ -261,6 +287,10 @@ final class SimulatedExchange implements PeerTransport.Response {
         if (!closed) {
             closed = true;
             underWay.clear();
+            if (isWaiting && kernel.now() - sentAt >= Inflow.SLOW_RESPONSE.toNanos()) {
+                socket.retire();
+            }
+            socket.release();
             onClose.accept(this);
             kernel.signal(changed);
             if (openPackets > 0 && !client.process().hasEnded()) {

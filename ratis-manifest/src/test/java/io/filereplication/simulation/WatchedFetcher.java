@@ -87,7 +87,8 @@ final class WatchedFetcher implements Fetcher {
                 item.cancelled(),
                 item.stripes(),
                 item.end(),
-                item.onAppended());
+                item.onAppended(),
+                item.onSignOfLife());
     }
 
     private void remember(NodeId peer, FetchItem item, FetchOutcome outcome) {

@@ -1,17 +1,21 @@
 package io.filereplication.stream;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchConfig;
 import io.filereplication.fetch.FetchException;
+import io.filereplication.fetch.Inflow;
 import io.filereplication.fetch.Lane;
 import io.filereplication.fetch.PeerTransport;
 import io.filereplication.fetch.SilenceLimit;
 import io.filereplication.fetch.SilentPeerException;
 import io.filereplication.testing.FreePorts;
+import io.filereplication.time.ManualScheduler;
+import io.filereplication.workaround.PendingWrites;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
@@ -26,6 +30,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -194,6 +199,123 @@ class DataStreamTransportTest {
                     .isNull();
         } finally {
             goOn.countDown();
+        }
+    }
+
+    /** The first message takes about 5 s, which is longer than each timeout. The second one breaks off. */
+    @Test
+    void aResponseIsNotSilentWhileItsBytesArrive() throws Exception {
+        int length = 800 << 10;
+        server((request, stream) -> {
+            send(stream, ByteBuffer.allocate(length));
+            send(stream, ByteBuffer.allocate(length));
+            return 0;
+        });
+        Duration timeout = Duration.ofSeconds(4);
+        DataConnections shared = connections(new FetchConfig(CONNECT, timeout, timeout, timeout, LONG));
+        Tap tap = new Tap(ofNewGroup(shared));
+
+        PeerTransport.Packet packet = null;
+        while (packet == null) {
+            tap.pass(8 << 10);
+            packet = tap.response.next(Duration.ofMillis(50));
+        }
+        packet.close();
+
+        assertThat(tap.passedBytes).isBetween(length, 2 * length);
+        assertThat(Duration.ofNanos(tap.response.receivingNanos())).isPositive();
+        assertThatThrownBy(() -> tap.response.next(Duration.ofMinutes(1))).isInstanceOf(SilentPeerException.class);
+    }
+
+    /** The server would send the rest of the response, and so fill a slow link. */
+    @Test
+    void anAbandonedSlowResponseClosesItsConnection() throws Exception {
+        ServerSocket server = listen();
+        PeerTransport.Response response =
+                ofNewGroup(connections(PATIENT)).send(PEER, Lane.BULK, bytes("slow"), CONNECT);
+        Socket accepted = accept(server, "slow");
+        assertThat(response.next(Inflow.SLOW_RESPONSE)).isNull();
+        assertThat(response.next(Inflow.SLOW_RESPONSE)).isNull();
+
+        response.close();
+
+        assertThatCode(accepted.getInputStream()::readAllBytes).doesNotThrowAnyException();
+    }
+
+    @Test
+    void aPortWhoseBytesArrivePassesItsProbe() throws Exception {
+        server((request, stream) -> {
+            send(stream, ByteBuffer.allocate(1 << 20));
+            return 0;
+        });
+        DataConnections shared = connections(PATIENT);
+        Tap tap = new Tap(ofNewGroup(shared));
+        // This scheduler runs nothing, so no probe connects.
+        PortProbes probes = new PortProbes(new ManualScheduler(), shared);
+        assertThat(probes.connect(peer.getDataStreamAddress())).isNotDone();
+
+        await().atMost(LONG).until(() -> {
+            tap.pass(100);
+            return probes.connect(peer.getDataStreamAddress()).isDone();
+        });
+        assertThat(probes.connect("127.0.0.1:1")).isNotDone();
+    }
+
+    /** The message is larger than the buffers of the sockets, so its write does not end. */
+    @Test
+    void theSenderSeesThatASlowReaderTakesBytes() throws Exception {
+        CompletableFuture<WritableByteChannel> sending = new CompletableFuture<>();
+        server((request, stream) -> {
+            sending.complete(stream);
+            send(stream, ByteBuffer.allocate(48 << 20));
+            return 0;
+        });
+        Tap tap = new Tap(ofNewGroup(connections(PATIENT)));
+        WritableByteChannel stream = sending.get(LONG.toSeconds(), TimeUnit.SECONDS);
+
+        Set<Long> marks = new HashSet<>();
+        for (int i = 0; i < 24; i++) {
+            tap.server.getInputStream().skipNBytes(1 << 20);
+            marks.add(PendingWrites.mark(stream));
+        }
+
+        assertThat(marks).hasSizeGreaterThan(1);
+    }
+
+    /** A request whose response reaches the client only as far as the test passes it on. */
+    private final class Tap {
+        final PeerTransport.Response response;
+        final Socket server;
+        final Socket client;
+        int passedBytes;
+
+        Tap(PeerTransport transport) throws Exception {
+            server = new Socket(InetAddress.getLoopbackAddress(), port(peer.getDataStreamAddress()));
+            open.add(server);
+            server.setSoTimeout((int) LONG.toMillis());
+            peer = RaftPeer.newBuilder(peer)
+                    .setDataStreamAddress("127.0.0.1:" + FreePorts.next())
+                    .build();
+            ServerSocket entrance = listen();
+            response = transport.send(PEER, Lane.BULK, bytes("?"), CONNECT);
+            open.add(response);
+            client = entrance.accept();
+            open.add(client);
+            client.setTcpNoDelay(true);
+            new Thread(this::passRequests, "tap").start();
+        }
+
+        private void passRequests() {
+            try {
+                client.getInputStream().transferTo(server.getOutputStream());
+            } catch (IOException e) {
+                // The test has closed the sockets.
+            }
+        }
+
+        void pass(int count) throws IOException {
+            client.getOutputStream().write(server.getInputStream().readNBytes(count));
+            passedBytes += count;
         }
     }
 

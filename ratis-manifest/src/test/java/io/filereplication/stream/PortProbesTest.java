@@ -2,19 +2,22 @@ package io.filereplication.stream;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.fetch.FetchConfig;
 import io.filereplication.time.ManualScheduler;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.conf.RaftProperties;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class PortProbesTest {
     private final ManualScheduler time = new ManualScheduler();
-    private final PortProbes probes = new PortProbes(time);
+    private final PortProbes probes =
+            new PortProbes(time, new DataConnections("test", new RaftProperties(), null, FetchConfig.defaults(), address -> {}));
     private final CompletableFuture<Void> started = new CompletableFuture<>();
     private final ServerSocket port = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
 

@@ -83,6 +83,11 @@ public final class Arrival {
         nextChange.getAndSet(new CompletableFuture<>()).complete(null);
     }
 
+    /** Tells the waiting readers that the next chunk is on its way. */
+    public void expectMore() {
+        changed();
+    }
+
     public long verifiedBytes() {
         return verifiedBytes;
     }

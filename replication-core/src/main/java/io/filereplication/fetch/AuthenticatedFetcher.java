@@ -16,6 +16,7 @@ import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.ResponseMessage;
 import io.filereplication.wire.WantedRange;
 import io.filereplication.wire.WireException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -37,6 +38,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuorum.Peers, SnapshotPeers {
     private static final Logger LOG = LoggerFactory.getLogger(AuthenticatedFetcher.class);
+    /** Shorter than each silence limit, so that the last bytes of a dead peer do not count. */
+    private static final Duration RECENT_BYTES = Duration.ofMillis(1_400);
 
     private final PeerTransport transport;
     private final PeerSessions sessions;
@@ -92,7 +95,8 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         CancellableWait waiting = new CancellableWait(
                 scheduler,
                 () -> closed || items.stream().allMatch(item -> item.cancelled().getAsBoolean()));
-        FetchRun run = new FetchRun(peer, files, null, this::onPeerLeftOut, sessions, config, incoming, waiting);
+        FetchRun run =
+                new FetchRun(peer, files, null, this::onPeerLeftOut, sessions, health, config, incoming, waiting);
         FetchException end;
         try {
             // Waits until the bandwidth limit is no longer exceeded. Bytes are charged after they arrive, so without
@@ -132,7 +136,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         boolean isWide = hasWideWindow.compareAndSet(false, true);
         try {
             stripes.setWindow(isWide);
-            new FetchRun(peer, file, stripes, this::onPeerLeftOut, sessions, config, incoming, waiting).run();
+            new FetchRun(peer, file, stripes, this::onPeerLeftOut, sessions, health, config, incoming, waiting).run();
         } finally {
             if (isWide) {
                 hasWideWindow.set(false);
@@ -160,8 +164,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         for (FetchException reason : failures) {
             if (reason.kind() == FetchException.Kind.AUTHENTICATION) {
                 failedAuthentication = reason;
-            } else if (reason.kind() == FetchException.Kind.UNREACHABLE
-                    || reason.kind() == FetchException.Kind.UNSUPPORTED_VERSION) {
+            } else if (isUnreachable(peer, reason) || reason.kind() == FetchException.Kind.UNSUPPORTED_VERSION) {
                 failed = reason;
             }
             busy |= reason.kind() == FetchException.Kind.BUSY;
@@ -184,6 +187,12 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         }
     }
 
+    /** A request that times out while other bytes of the peer arrive has lost the competition for a slow link. */
+    private boolean isUnreachable(NodeId peer, FetchException failure) {
+        return failure.kind() == FetchException.Kind.UNREACHABLE
+                && !(failure instanceof SilentPeerException && health.wasSendingSlowly(peer, RECENT_BYTES));
+    }
+
     @Override
     public void reportMismatch(NodeId peer, FileEntry entry) throws InterruptedException {
         try {
@@ -199,17 +208,20 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     public boolean sends(NodeId peer, FileEntry entry, long offset, long length, BooleanSupplier cancelled)
             throws InterruptedException {
         CancellableWait waiting = new CancellableWait(scheduler, () -> closed || cancelled.getAsBoolean());
+        if (length > 0 && sessions.silenceLimit(peer).isLinkSlow(waiting.nanoTime())) {
+            return false; // the probe would lose, and its bytes would delay the files on that link
+        }
         try {
             ClientSession session = sessions.session(peer, waiting.atMost(peer, config.silenceLimit()));
             ClientSession.Request request = session.request(List.of(WantedRange.of(entry, offset, length)));
-            try (Exchange exchange = sessions.send(peer, session, request, Lane.of(length))) {
+            try (Exchange exchange = sessions.send(peer, session, request, Lane.of(length, false))) {
                 return discardResponse(peer, exchange, waiting);
             }
         } catch (WireException e) {
             return false;
         } catch (FetchException e) {
             LOG.debug("{}: the probe of {} ended: {}", entry.version(), peer, e.getMessage());
-            if (e.kind() == FetchException.Kind.UNREACHABLE) {
+            if (isUnreachable(peer, e)) {
                 health.failed(peer);
             }
             return false;
@@ -217,8 +229,9 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
     }
 
     /**
-     * Reads a response without using its bytes. Returns false if it is a rejection, falls silent, or is not complete
-     * within the progress timeout.
+     * Reads a response without using its bytes. Returns false if it is a rejection, or is not complete within the
+     * progress timeout. Each chunk must be complete within the silence limit, so that a probe wastes little of a slow
+     * link.
      */
     private boolean discardResponse(NodeId peer, Exchange exchange, CancellableWait waiting)
             throws FetchException, WireException, InterruptedException {
@@ -289,7 +302,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             failureLog.responded(peer);
             return reply;
         } catch (FetchException e) {
-            if (e.kind() == FetchException.Kind.UNREACHABLE) {
+            if (isUnreachable(peer, e)) {
                 health.failed(peer);
                 if (!closed) {
                     failureLog.unreachable(peer, String.valueOf(e.getMessage()));
@@ -323,12 +336,16 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             throws FetchException, WireException, InterruptedException {
         ClientSession session = sessions.session(peer, waiting);
         try (Exchange exchange = sessions.send(peer, session, requestFactory.apply(session), Lane.SMALL)) {
-            ResponseMessage reply =
-                    exchange.next(waiting, config.acknowledgementTimeout().toNanos());
-            if (reply == null) {
-                throw exchange.timedOut(config.acknowledgementTimeout());
+            long nanos = config.acknowledgementTimeout().toNanos();
+            long until = waiting.nanoTime() + nanos;
+            while (nanos > 0) {
+                ResponseMessage reply = exchange.next(waiting, nanos);
+                if (reply != null) {
+                    return reply;
+                }
+                nanos = until + exchange.receivingNanos() - waiting.nanoTime();
             }
-            return reply;
+            throw exchange.timedOut(config.acknowledgementTimeout());
         }
     }
 

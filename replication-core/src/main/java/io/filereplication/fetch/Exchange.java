@@ -72,6 +72,11 @@ final class Exchange implements AutoCloseable {
         }
     }
 
+    /** See {@link PeerTransport.Response#receivingNanos}. */
+    long receivingNanos() {
+        return response.receivingNanos();
+    }
+
     /** Keeps the bytes of the latest frame valid until {@link #close}, or until {@link #next} throws. */
     void retain() {
         if (packet != null) {

@@ -14,6 +14,7 @@ import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.util.Objects;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -33,6 +34,7 @@ import org.jspecify.annotations.Nullable;
  * @param end the offset at which the fetch ends: the size of the file, or a chunk boundary of an upload, which may grow
  *     meanwhile
  * @param onAppended gets the number of bytes of each append, so that metrics show the progress of a long fetch
+ * @param onSignOfLife is called about twice a second while the fetch waits for a chunk and its peer is alive
  */
 public record FetchItem(
         FileEntry entry,
@@ -41,11 +43,12 @@ public record FetchItem(
         BooleanSupplier cancelled,
         @Internal @Nullable Stripes stripes,
         @Internal LongSupplier end,
-        @Internal LongConsumer onAppended) {
+        @Internal LongConsumer onAppended,
+        @Internal Consumer<SignOfLife> onSignOfLife) {
     /** Creates an item that comes from one peer. */
     @Internal
     public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
-        this(entry, destination, hasher, cancelled, null, entry::sizeBytes, bytes -> {});
+        this(entry, destination, hasher, cancelled, null, entry::sizeBytes, bytes -> {}, sign -> {});
     }
 
     @Internal
@@ -61,13 +64,19 @@ public record FetchItem(
     /** Returns a copy that fetches ranges from the peers of {@code others} in parallel. */
     @Internal
     public FetchItem with(@Nullable Stripes others) {
-        return new FetchItem(entry, destination, hasher, cancelled, others, end, onAppended);
+        return new FetchItem(entry, destination, hasher, cancelled, others, end, onAppended, onSignOfLife);
     }
 
     /** Returns a copy that ends at the chunk boundary {@code offset}. */
     @Internal
     public FetchItem upTo(LongSupplier offset) {
-        return new FetchItem(entry, destination, hasher, cancelled, stripes, offset, onAppended);
+        return new FetchItem(entry, destination, hasher, cancelled, stripes, offset, onAppended, onSignOfLife);
+    }
+
+    /** Returns a copy that reports its signs of life to {@code listener}. */
+    @Internal
+    public FetchItem watchedBy(Consumer<SignOfLife> listener) {
+        return new FetchItem(entry, destination, hasher, cancelled, stripes, end, onAppended, listener);
     }
 
     /**

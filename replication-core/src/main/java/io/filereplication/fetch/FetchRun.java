@@ -51,9 +51,12 @@ final class FetchRun {
      * thread, so without a delay the later request could overtake the earlier one.
      */
     private static final Duration HEAD_START = Duration.ofMillis(10);
+    /** The time between two reports of {@link SignOfLife#BYTES}. A fast link delivers its chunks sooner. */
+    private static final Duration SIGN_INTERVAL = Duration.ofMillis(500);
 
     private final NodeId firstPeer;
     private final PeerSessions sessions;
+    private final PeerHealth health;
     private final FetchConfig config;
     private final BandwidthLimits<NodeId> incoming;
     private final CancellableWait waiting;
@@ -88,6 +91,13 @@ final class FetchRun {
 
         long lastMessageNanos;
         long progressNanos;
+        /** The time since {@link #progressNanos} in which keep-alives were queued behind a slow link's bytes. */
+        long queuedNanos;
+        /** The {@link Exchange#receivingNanos} of the current wait. */
+        long receivingNanos;
+        /** The value of {@link #receivingNanos} at the latest sign of life. */
+        long reportedNanos;
+
         int rejectedSessions;
         int busyRejections;
 
@@ -113,6 +123,7 @@ final class FetchRun {
         void restartTimeouts() {
             lastMessageNanos = waiting.nanoTime();
             progressNanos = lastMessageNanos;
+            queuedNanos = 0;
         }
 
         void close() {
@@ -137,6 +148,7 @@ final class FetchRun {
             @Nullable Stripes stripes,
             BiConsumer<NodeId, FetchException> onLeftOut,
             PeerSessions sessions,
+            PeerHealth health,
             FetchConfig config,
             BandwidthLimits<NodeId> incoming,
             CancellableWait waiting) {
@@ -145,6 +157,7 @@ final class FetchRun {
         this.stripes = stripes;
         this.onLeftOut = onLeftOut;
         this.sessions = sessions;
+        this.health = health;
         this.config = config;
         this.incoming = incoming;
         this.waiting = waiting;
@@ -180,7 +193,7 @@ final class FetchRun {
     /** Handles the next message for the oldest request, or checks the timeouts if no message has arrived. */
     private void advance(Request head) throws FetchException, InterruptedException {
         if (head.arrived.isEmpty()) {
-            poll(head, stripes == null ? nanosUntilTimeout(head) : POLL.toNanos());
+            poll(head, stripes == null ? Math.min(nanosUntilTimeout(head), SIGN_INTERVAL.toNanos()) : POLL.toNanos());
         }
         Exchange exchange = head.exchange;
         if (exchange == null) {
@@ -347,7 +360,9 @@ final class FetchRun {
         // Uploads always use the bulk connection. They often arrive in single chunks, which would otherwise delay small
         // puts.
         boolean isUpload = files.get(0).entry().sizeBytes() == Arrival.UNKNOWN_SIZE;
-        Lane lane = stripes == null && !isUpload ? Lane.of(request.outstandingBytes) : Lane.BULK;
+        Lane lane = stripes == null && !isUpload
+                ? sessions.lane(peer, request.outstandingBytes, waiting.nanoTime())
+                : Lane.BULK;
         request.exchange = sessions.send(peer, session, session.request(request.step.ranges()), lane);
         request.restartTimeouts();
     }
@@ -356,17 +371,22 @@ final class FetchRun {
             throws FetchException, WireException, InterruptedException {
         boolean beginsPacket = !exchange.isWithinPacket();
         ResponseMessage message = exchange.next(waiting, nanos);
+        long now = waiting.nanoTime();
         if (message == null) {
+            request.receivingNanos = exchange.receivingNanos();
+            reportBytes(request, now);
             return;
         }
-        long now = waiting.nanoTime();
         hasResponded = true;
+        request.receivingNanos = 0;
+        request.reportedNanos = 0;
         if (beginsPacket) {
             request.waitedNanos = now - request.lastMessageNanos;
             allWaitedNanos += request.waitedNanos;
         }
         request.lastMessageNanos = now;
         if (message instanceof ResponseMessage.Wait) {
+            onKeepAlive(request, beginsPacket ? exchange.receivingNanos() : 0);
             return;
         } else if (message instanceof ResponseMessage.AllRejected rejected) {
             onAllRejected(request, rejected.code());
@@ -385,7 +405,25 @@ final class FetchRun {
             }
         }
         request.progressNanos = now;
+        request.queuedNanos = 0;
         request.arrived.add(message);
+    }
+
+    private void reportBytes(Request request, long now) {
+        if (request.receivingNanos - request.reportedNanos >= SIGN_INTERVAL.toNanos()) {
+            request.reportedNanos = request.receivingNanos;
+            sessions.silenceLimit(request.peer).waited(request.receivingNanos, now);
+            health.sendsSlowly(request.peer);
+            files.forEach(file -> file.onSignOfLife(SignOfLife.BYTES));
+        }
+    }
+
+    /** Short delays count towards the progress timeout, so that a hung response also ends on a busy connection. */
+    private void onKeepAlive(Request request, long receivingNanos) {
+        if (receivingNanos >= config.silenceLimit().toNanos()) {
+            request.queuedNanos = Math.min(request.queuedNanos + receivingNanos, Protocol.MAX_MESSAGE_TIME.toNanos());
+        }
+        files.forEach(file -> file.onSignOfLife(SignOfLife.KEEP_ALIVE));
     }
 
     private long silenceLimitNanos(Request request, long now) {
@@ -394,19 +432,24 @@ final class FetchRun {
                 : config.acknowledgementTimeout().toNanos();
     }
 
+    private long nanosUntilSilent(Request head, long now) {
+        return silenceLimitNanos(head, now) + head.receivingNanos - (now - head.lastMessageNanos);
+    }
+
+    private long nanosUntilStalled(Request head, long now) {
+        return config.progressTimeout().toNanos() + head.queuedNanos + head.receivingNanos - (now - head.progressNanos);
+    }
+
     private long nanosUntilTimeout(Request head) {
         long now = waiting.nanoTime();
-        return Math.min(
-                silenceLimitNanos(head, now) - (now - head.lastMessageNanos),
-                config.progressTimeout().toNanos() - (now - head.progressNanos));
+        return Math.min(nanosUntilSilent(head, now), nanosUntilStalled(head, now));
     }
 
     private void checkTimeouts(Request head, Exchange exchange) throws FetchException {
         long now = waiting.nanoTime();
-        long silence = silenceLimitNanos(head, now);
-        if (now - head.lastMessageNanos >= silence) {
-            fail(head.peer, exchange.timedOut(Duration.ofNanos(silence)));
-        } else if (now - head.progressNanos >= config.progressTimeout().toNanos()) {
+        if (nanosUntilSilent(head, now) <= 0) {
+            fail(head.peer, exchange.timedOut(Duration.ofNanos(silenceLimitNanos(head, now))));
+        } else if (nanosUntilStalled(head, now) <= 0) {
             String message = head.peer + " made no progress for " + config.progressTimeout();
             fail(head.peer, new FetchException(FetchException.Kind.UNREACHABLE, message));
         } else if (stripes != null && stripes.takeBack(head.peer, head.step.bytes(), now)) {

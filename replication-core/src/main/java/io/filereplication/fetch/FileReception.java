@@ -79,6 +79,10 @@ final class FileReception {
         }
     }
 
+    void onSignOfLife(SignOfLife sign) {
+        item.onSignOfLife().accept(sign);
+    }
+
     /** The peer has the file. {@code prefix} is the peer's digest of all bytes before the requested range. */
     void acknowledged(Sha256 prefix) {
         if (isOver()) {

@@ -37,8 +37,7 @@ public final class HoldRouter {
     /** A fetch is overdue at the latest this long after a healthy relay would have sent the files. */
     private static final long MAX_DELAY_NANOS = Duration.ofMillis(400).toNanos();
     /**
-     * A fetch that takes longer than this indicates slow links. A hold response must not wait for many of those,
-     * because the requester closes a connection that is silent for three seconds.
+     * A fetch that takes longer than this indicates slow links, on which several files together should take the chain.
      */
     private static final long SLOW_FETCH_NANOS = Duration.ofSeconds(1).toNanos();
 

@@ -9,15 +9,16 @@ import io.filereplication.wire.Protocol;
  * <p>Priorities within one connection would not help, because the kernel's buffers ignore them.
  */
 public enum Lane {
-    /**
-     * Handshakes, hold and snapshot list requests, and range requests of up to {@link Protocol#SMALL_RESPONSE_BYTES}.
-     */
+    /** Handshakes, hold and snapshot list requests, and small range requests. */
     SMALL,
-    /** Range requests above {@link Protocol#SMALL_RESPONSE_BYTES}, and all ranges of striped fetches and uploads. */
+    /** Larger range requests, and all ranges of striped fetches and uploads. */
     BULK;
 
+    /** On a slow link, more bytes would delay hold responses and the renewal of leases for many seconds. */
+    private static final int SMALL_BYTES_OF_SLOW_LINK = 64 << 10;
+
     /** The connection for a request of {@code fileBytes} bytes. */
-    static Lane of(long fileBytes) {
-        return fileBytes <= Protocol.SMALL_RESPONSE_BYTES ? SMALL : BULK;
+    static Lane of(long fileBytes, boolean isLinkSlow) {
+        return fileBytes <= (isLinkSlow ? SMALL_BYTES_OF_SLOW_LINK : Protocol.SMALL_RESPONSE_BYTES) ? SMALL : BULK;
     }
 }

@@ -3,6 +3,7 @@ package io.filereplication.fetch;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.time.Ticker;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -28,6 +29,7 @@ public final class PeerHealth {
     private final Map<NodeId, Seen> peers = new HashMap<>();
     private final Map<Copy, Long> badCopies = new LinkedHashMap<>();
     private final Map<NodeId, Long> lackingUntil = new HashMap<>();
+    private final Map<NodeId, Long> receivingNanos = new HashMap<>();
     private volatile Set<NodeId> olderBuilds = Set.of();
 
     /** Starts with all peers healthy. */
@@ -95,6 +97,20 @@ public final class PeerHealth {
     public synchronized boolean lacksFiles(NodeId peer) {
         Long until = lackingUntil.get(peer);
         return until != null && ticker.nanoTime() - until < 0;
+    }
+
+    /** Records that bytes of a slow message from the peer are arriving. */
+    synchronized void sendsSlowly(NodeId peer) {
+        if (receivingNanos.size() >= MAX_PEERS) {
+            receivingNanos.clear();
+        }
+        receivingNanos.put(peer, ticker.nanoTime());
+    }
+
+    /** Returns true if bytes of a slow message from {@code peer} have arrived within {@code time}. */
+    synchronized boolean wasSendingSlowly(NodeId peer, Duration time) {
+        Long nanos = receivingNanos.get(peer);
+        return nanos != null && ticker.nanoTime() - nanos < time.toNanos();
     }
 
     /** Sets the members that run a build up to 0.3.0, or may do so. */

@@ -150,6 +150,11 @@ final class PeerSessions {
                 server, key -> new SilenceLimit(config.silenceLimit(), config.acknowledgementTimeout()));
     }
 
+    /** The connection for a request of {@code fileBytes} bytes to {@code server}. */
+    Lane lane(NodeId server, long fileBytes, long now) {
+        return Lane.of(fileBytes, silenceLimit(server).isLinkSlow(now));
+    }
+
     /** Returns the current session, if it may still be used; otherwise null. The caller holds the peer's lock. */
     private @Nullable ClientSession usable(Peer peer, long now) {
         ClientSession session = peer.session;
@@ -295,8 +300,12 @@ final class PeerSessions {
         return before;
     }
 
-    /** A handshake in flight, and the time at which it times out. */
-    private record Hello(ClientHandshake handshake, PeerTransport.Response response, long deadlineNanos) {}
+    /** A handshake in flight, and the time at which it times out on an idle connection. */
+    private record Hello(ClientHandshake handshake, PeerTransport.Response response, long deadlineNanos) {
+        long nanosLeft(long now) {
+            return deadlineNanos + response.receivingNanos() - now;
+        }
+    }
 
     private Hello startHandshake(NodeId server, CancellableWait waiting) throws FetchException, InterruptedException {
         ClientHandshake handshake = new ClientHandshake(credentials, server, random);
@@ -311,7 +320,7 @@ final class PeerSessions {
     /** Returns null if the response has not arrived within {@code timeout}. */
     private @Nullable ClientSession complete(NodeId server, Hello hello, CancellableWait waiting, Duration timeout)
             throws FetchException, InterruptedException {
-        long nanos = Math.min(timeout.toNanos(), hello.deadlineNanos() - waiting.nanoTime());
+        long nanos = Math.min(timeout.toNanos(), hello.nanosLeft(waiting.nanoTime()));
         try (PeerTransport.Packet packet = nanos > 0
                 ? waiting.next(hello.response(), nanos)
                 : hello.response().next(Duration.ZERO)) {
@@ -322,7 +331,7 @@ final class PeerSessions {
             reject(hello.response(), e);
             throw FetchFailures.broken(server, e);
         }
-        if (waiting.nanoTime() - hello.deadlineNanos() >= 0) {
+        if (hello.nanosLeft(waiting.nanoTime()) <= 0) {
             throw new SilentPeerException(
                     server + " did not answer the handshake within " + config.acknowledgementTimeout());
         }

@@ -40,6 +40,14 @@ public interface PeerTransport extends AutoCloseable {
         @Nullable
         Packet next(Duration timeout) throws FetchException, InterruptedException;
 
+        /**
+         * The part of the wait for the next message, or for the one just returned, in which the connection was
+         * receiving bytes. No timeout counts this time; see {@link Inflow}.
+         */
+        default long receivingNanos() {
+            return 0;
+        }
+
         /** Releases the messages that were not read. Idempotent. */
         @Override
         void close();

@@ -55,9 +55,8 @@ public final class Races {
      */
     private static final int OTHER_SITE_REVIEWS = 8;
     /**
-     * A relay that has never sent a chunk is not raced during this many review intervals. A race halves the relay's
-     * rate, so on a slow link its first chunk would time out, because {@link SilenceLimit} has not adapted to the link
-     * yet.
+     * A relay that has never sent a chunk is not raced during this many review intervals, because a race halves the
+     * rate of a relay that may only be waiting for its own first chunk.
      */
     private static final int FIRST_CHUNK_REVIEWS = 2;
     /**

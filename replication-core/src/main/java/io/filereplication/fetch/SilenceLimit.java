@@ -3,18 +3,16 @@ package io.filereplication.fetch;
 import java.time.Duration;
 
 /**
- * The idle timeout of the responses of one peer. A chunk is one message, and the responses of a peer take turns on its
- * link, so on a slow link a healthy response is silent for seconds. The timeout therefore follows the longest recent
- * wait for a chunk.
- *
- * <p>Smaller messages are no option, because released nodes cannot read them. With a fixed long timeout, a hung relay
- * would stop its chain for that long.
+ * The idle timeout of the responses of one peer; {@link Inflow} says which time counts as idle. Connections that
+ * compete for a slow link lose packets, and TCP then pauses for seconds. The timeout therefore follows the longest
+ * recent wait for a chunk. With a fixed long timeout, a hung relay would stop its chain for that long.
  *
  * <p>Thread-safe. All times are nanoseconds.
  */
 public final class SilenceLimit {
     private static final int FACTOR = 3;
     private static final long MEASUREMENT_LIFETIME = Duration.ofSeconds(30).toNanos();
+    private static final long SLOW_WAIT = Duration.ofSeconds(5).toNanos();
 
     private final long min;
     private final long max;
@@ -27,12 +25,17 @@ public final class SilenceLimit {
         this.max = Math.max(this.min, max.toNanos());
     }
 
-    /** Records a wait for a chunk, which has ended at {@code now}. */
+    /** Records a wait for a chunk, or for its bytes until {@code now}. */
     public synchronized void waited(long nanos, long now) {
         if (nanos >= longestWait || now - longestWaitEnd >= MEASUREMENT_LIFETIME) {
             longestWait = nanos;
             longestWaitEnd = now;
         }
+    }
+
+    /** Returns true if a recent chunk has taken several seconds. */
+    public synchronized boolean isLinkSlow(long now) {
+        return longestWait >= SLOW_WAIT && now - longestWaitEnd < MEASUREMENT_LIFETIME;
     }
 
     /** The timeout. It can grow during a wait, when other responses get their chunks. */

@@ -86,6 +86,11 @@ public final class WriteQuorum {
      */
     private static final int MAX_IDLE_TURNS = 3;
     /**
+     * A member may lose its progress this often, and still count as making progress while it regains it. On a slow
+     * link, that takes longer than the progress timeout.
+     */
+    private static final int MAX_RESTARTS = 3;
+    /**
      * When a member's queue reaches this length, finished requests are removed. Otherwise the queue of an unreachable
      * member could grow forever.
      */
@@ -94,7 +99,7 @@ public final class WriteQuorum {
     private static final int MAX_OFFERS = 1_024;
     /** Replaces the progress timeout for a member with which no files can be exchanged. */
     private static final Duration BLOCKED_TIMEOUT = Duration.ofSeconds(10);
-    /** A request without progress for this long is reported. On a slow link, one chunk takes seconds. */
+    /** A request without progress for this long is reported. */
     private static final Duration STALLED = Duration.ofSeconds(10);
 
     /** A drained node serves no file, so it waits only this long for a member that may have the bytes already. */
@@ -276,8 +281,10 @@ public final class WriteQuorum {
         final Wanted wanted;
         final Member member;
         Duration pause = Duration.ZERO;
-        /** The number of bytes that the member last reported; -1 until it begins to fetch the file. */
+        /** The largest number of bytes that the member has reported; -1 until it begins to fetch the file. */
         long received = -1;
+        /** How often {@link #received} was lowered, because the member has started again. */
+        int restarts;
 
         long progressNanos;
         /** True if the file waits behind others, here or on the member. Only a response of the member changes this. */
@@ -545,7 +552,13 @@ public final class WriteQuorum {
         return blocked.containsKey(member.id)
                 ? !isWithin(SLOW, member.receivedNanos)
                 : !isWithin(STALLED, request.progressNanos)
+                        && !isBehindBytes(request)
                         && !(request.awaitsTurn() && isWithin(STALLED, member.progressNanos));
+    }
+
+    /** Returns true if the response may be queued behind the files that this node fetches from the member. */
+    private boolean isBehindBytes(HoldRequest request) {
+        return request.isPending && health.wasSendingSlowly(request.member.id, STALLED);
     }
 
     private Map<NodeId, String> reasons(Wanted wanted) {
@@ -771,6 +784,10 @@ public final class WriteQuorum {
                     }
                 }
                 case FETCHING -> {
+                    if (response.receivedBytes() < request.received && request.restarts < MAX_RESTARTS) {
+                        request.restarts++;
+                        request.received = response.receivedBytes();
+                    }
                     if (response.receivedBytes() > Math.max(0, request.received)) {
                         request.member.receivedNanos = scheduler.nanoTime();
                     }
@@ -909,7 +926,9 @@ public final class WriteQuorum {
     private boolean mayHold(HoldRequest request, boolean isUnserved) {
         boolean isAlive = isUnserved
                 ? isWithin(DRAINED_TIMEOUT, request.progressNanos)
-                : isRecent(request.progressNanos) || (request.awaitsTurn() && isRecent(request.member.progressNanos));
+                : isRecent(request.progressNanos)
+                        || isBehindBytes(request)
+                        || (request.awaitsTurn() && isRecent(request.member.progressNanos));
         // Established connections may still work where a firewall drops new ones.
         boolean isBlocked = blocked.containsKey(request.member.id)
                 && !isWithin(BLOCKED_TIMEOUT, request.wanted.need.begunNanos)

@@ -17,6 +17,7 @@ import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
@@ -32,6 +33,10 @@ final class Counters {
     private static final Logger LOG = LoggerFactory.getLogger(Counters.class);
     /** The largest number of peers that are counted while the members are unknown. */
     private static final int MAX_PEERS = 1_024;
+    /** Further signs of life are no progress, so that bytes that never verify cannot keep a queued put waiting. */
+    private static final int MAX_SIGNS_WITHOUT_BYTES = 10_000;
+
+    private static final long SLOW_FETCH_MEMORY_NANOS = Duration.ofSeconds(5).toNanos();
 
     private static final class Peer {
         final LongAdder files = new LongAdder();
@@ -46,11 +51,15 @@ final class Counters {
     private final Map<NodeId, Peer> peers = new ConcurrentHashMap<>();
     private final Map<FileEntry, Transfer> transfers = new ConcurrentHashMap<>();
     private final AtomicBoolean haveTimingsFailed = new AtomicBoolean();
+    private final LongAdder signs = new LongAdder();
+    private final AtomicLong signsSinceBytes = new AtomicLong();
+    private volatile long lastSignNanos;
 
     Counters(PullerConfig config, Scheduler scheduler, NodeLog log) {
         this.config = config;
         this.scheduler = scheduler;
         this.log = log;
+        this.lastSignNanos = scheduler.nanoTime() - SLOW_FETCH_MEMORY_NANOS;
         for (PullNumber number : PullNumber.values()) {
             totals.put(number, new LongAdder());
         }
@@ -81,10 +90,25 @@ final class Counters {
     void bytesFrom(NodeId peer, long bytes) {
         add(PullNumber.PULLED_BYTES, bytes);
         of(peer).bytes.add(bytes);
+        signsSinceBytes.set(0);
     }
 
-    long pulledBytes() {
-        return Objects.requireNonNull(totals.get(PullNumber.PULLED_BYTES)).sum();
+    /** Records that a fetch is alive, although its chunk takes long. */
+    void signOfLife() {
+        lastSignNanos = scheduler.nanoTime();
+        if (signsSinceBytes.incrementAndGet() <= MAX_SIGNS_WITHOUT_BYTES) {
+            signs.increment();
+        }
+    }
+
+    /** Returns true if a fetch has recently waited long for a chunk. */
+    boolean hasSlowFetches() {
+        return scheduler.nanoTime() - lastSignNanos < SLOW_FETCH_MEMORY_NANOS;
+    }
+
+    /** The pulled bytes of all files, plus one for each sign of life. */
+    long progress() {
+        return Objects.requireNonNull(totals.get(PullNumber.PULLED_BYTES)).sum() + signs.sum();
     }
 
     /** Records that a chunk of {@code peer} was appended to a large file, which now has {@code receivedBytes}. */

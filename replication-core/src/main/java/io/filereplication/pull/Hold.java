@@ -20,8 +20,8 @@ final class Hold {
 
     /** The file, with the origin and the time of the first put that has requested it. */
     final FileEntry entry;
-    /** The bytes of older copies that the worker has hashed. They count as progress. */
-    final AtomicLong hashedBytes = new AtomicLong();
+    /** The work that has added no verified bytes: the hashed bytes of older copies, and one for each sign of life. */
+    final AtomicLong progress = new AtomicLong();
 
     final long createdNanos;
     long requestedNanos;

@@ -37,9 +37,10 @@ import org.slf4j.LoggerFactory;
  * promises to hold them until the current round of the manifest is over, which takes a log entry. The bytes of a put
  * are therefore on several disks before the commit. Each file is a {@link Pull} that ends at <em>kept</em>.
  *
- * <p>A few small files are fetched on the thread of the request, along the route of the {@code HoldRouter}. Larger
- * files and batches of small files come along their chain in the background, and the requester polls by repeating its
- * request. So the time of a response does not depend on the amount of data.
+ * <p>A few small files are fetched at once, along the route of the {@code HoldRouter}. Larger files and batches of
+ * small files wait in the queue, and come along their chain. If a fetch takes long, the response reports its progress,
+ * and the requester polls by repeating its request. So the time of a response depends neither on the amount of data nor
+ * on the rate of the link.
  *
  * <p>A hold counts for a put only if its hash began after the first request of that put. A put that arrives during the
  * hold of an equal put therefore needs one more hold, which it shares with the other late puts.
@@ -58,6 +59,13 @@ final class HoldRequests {
      * requester then need not poll.
      */
     private static final Duration MAX_WAIT = Duration.ofMillis(500);
+    /** The same for the files that are fetched at once. The requester gives up a connection after 3 s of silence. */
+    private static final Duration MAX_WAIT_AT_ONCE = Duration.ofMillis(1_500);
+    /**
+     * Up to this many bytes are fetched on the thread of the request, which saves two hand-overs but cannot respond
+     * meanwhile.
+     */
+    private static final long MAX_BYTES_IN_REQUEST = 16 << 10;
     /**
      * A put is remembered this long after its last request. With protocol version 1, a later put may be mistaken for
      * it.
@@ -119,6 +127,8 @@ final class HoldRequests {
 
         @Nullable
         HoldAnswer response;
+        /** True if this request has started the fetch without the queue. */
+        boolean isAtOnce;
 
         Item(NodeId requester, FileToHold file, long nowNanos) {
             entry = new FileEntry(
@@ -180,13 +190,16 @@ final class HoldRequests {
             promise(verified, Evidence.VERIFIED_FOR_PUT);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
             boolean isBatch = isBatch(requester, missing);
-            Pulls.Started inRequest = missing.isEmpty() ? null : owner.call(() -> begin(missing, isBatch));
-            if (inRequest != null) {
-                pulls.run(inRequest); // these files should not wait for a batch in the same request
+            Pulls.Started atOnce = missing.isEmpty() ? null : owner.call(() -> begin(missing, isBatch));
+            if (atOnce == null) {
+                await(items.stream().filter(item -> awaitsLargeFiles || item.isSmall()), MAX_WAIT);
+            } else if (smallSizes(missing).sum() <= MAX_BYTES_IN_REQUEST
+                    && !parts.counters().hasSlowFetches()) {
+                pulls.run(atOnce);
             } else {
-                await(items.stream()
-                        .filter(item -> awaitsLargeFiles || item.isSmall())
-                        .toList());
+                owner.work(() -> pulls.run(atOnce));
+                // These files should not wait for a batch in the same request.
+                await(missing.stream().filter(item -> item.isAtOnce), MAX_WAIT_AT_ONCE);
             }
         });
         return owner.call(() -> items.stream().map(this::response).toList()).stream()
@@ -246,11 +259,11 @@ final class HoldRequests {
     }
 
     /**
-     * Creates a pull for each file. If the small files are too few for a batch, returns their job for the request's
-     * thread to run, otherwise null. Runs on the owner.
+     * Creates a pull for each file. If the small files are too few for a batch, returns their job for the caller to
+     * run, otherwise null. Runs on the owner.
      */
     private Pulls.@Nullable Started begin(List<Item> missing, boolean isBatch) {
-        List<Hold> inRequest = new ArrayList<>();
+        List<Hold> atOnce = new ArrayList<>();
         pulls.makeRoomForHolds(missing.size());
         for (Item item : missing) {
             Hold hold = pulls.hold(item.entry);
@@ -259,14 +272,15 @@ final class HoldRequests {
                 continue;
             }
             item.await(hold, parts.nanoTime());
-            if (item.isSmall() && !isBatch && !hold.isRunning) {
-                inRequest.add(hold);
+            item.isAtOnce = item.isSmall() && !isBatch && !hold.isRunning && pulls.canTakeAtOnce();
+            if (item.isAtOnce) {
+                atOnce.add(hold);
             }
         }
-        return inRequest.isEmpty() ? null : pulls.takeAtOnce(inRequest);
+        return atOnce.isEmpty() ? null : pulls.takeAtOnce(atOnce);
     }
 
-    /** Returns true if the small files would take too long to be fetched on the thread of the request. */
+    /** Returns true if the small files are too many to be fetched at once. */
     private boolean isBatch(NodeId requester, List<Item> missing) {
         long bytes = smallSizes(missing).sum();
         Routes routes = parts.peers().routes();
@@ -293,9 +307,9 @@ final class HoldRequests {
         }
     }
 
-    private void await(List<Item> items) throws InterruptedException {
-        Deadline deadline = new Deadline(parts.scheduler(), MAX_WAIT);
-        for (Item item : items) {
+    private void await(Stream<Item> items, Duration timeout) throws InterruptedException {
+        Deadline deadline = new Deadline(parts.scheduler(), timeout);
+        for (Item item : items.toList()) {
             if (item.hold != null && !parts.scheduler().await(item.hold.ended, deadline.left())) {
                 return;
             }
@@ -323,7 +337,7 @@ final class HoldRequests {
             Hold latest = hold.isRunning ? hold : failed;
             return () -> HoldAnswer.fetching(earlier.get() + progress(item, latest));
         }
-        return () -> HoldAnswer.queued(parts.counters().pulledBytes());
+        return () -> HoldAnswer.queued(parts.counters().progress());
     }
 
     /**
@@ -335,7 +349,7 @@ final class HoldRequests {
             return Objects.requireNonNullElse(outcome.promise(), HoldAnswer.BUSY);
         }
         if (outcome.verdict() == null) {
-            return HoldAnswer.queued(parts.counters().pulledBytes());
+            return HoldAnswer.queued(parts.counters().progress());
         }
         if (outcome.verdict() == Verdict.NO_ROOM) {
             return HoldAnswer.NO_ROOM;
@@ -343,11 +357,11 @@ final class HoldRequests {
         return item.isSmall() ? HoldAnswer.BUSY : null;
     }
 
-    /** The bytes of the file that were hashed or received. */
+    /** The received bytes of a large file, plus {@link Hold#progress}. */
     private long progress(Item item, @Nullable Hold hold) {
         try {
-            long hashed = hold == null ? 0 : hold.hashedBytes.get();
-            return item.isSmall() ? 0 : hashed + parts.files().received(item.entry);
+            long work = hold == null ? 0 : hold.progress.get();
+            return work + (item.isSmall() ? 0 : parts.files().received(item.entry));
         } catch (StorageException e) {
             LOG.debug("{}: cannot read how many bytes are here", item.entry, e);
             return 0;

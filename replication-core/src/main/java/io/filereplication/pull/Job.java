@@ -26,7 +26,7 @@ record Job(Purpose purpose, List<Item> items) {
     /**
      * One file of a job. Compare items by identity.
      *
-     * @param hashedBytes the worker adds the bytes of older copies that it hashes for a hold
+     * @param progress the worker adds to it for a hold; see {@link Hold#progress}
      * @param isCancelled set when the pull ends. The worker then deletes the partial file
      */
     record Item(
@@ -34,10 +34,10 @@ record Job(Purpose purpose, List<Item> items) {
             Occasion occasion,
             long queuedAtNanos,
             Findings findings,
-            AtomicLong hashedBytes,
+            AtomicLong progress,
             AtomicBoolean isCancelled) {
-        Item(FileEntry entry, Occasion occasion, long queuedAtNanos, Findings findings, AtomicLong hashedBytes) {
-            this(entry, occasion, queuedAtNanos, findings, hashedBytes, new AtomicBoolean());
+        Item(FileEntry entry, Occasion occasion, long queuedAtNanos, Findings findings, AtomicLong progress) {
+            this(entry, occasion, queuedAtNanos, findings, progress, new AtomicBoolean());
         }
     }
 

@@ -16,6 +16,7 @@ import io.filereplication.fetch.Fetcher;
 import io.filereplication.fetch.Forwarder;
 import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Routes;
+import io.filereplication.fetch.SignOfLife;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -307,7 +308,7 @@ final class Prefetches {
             }
             ResumableFile target = file;
             waitsSinceNanos = parts.nanoTime();
-            return target.item(
+            FetchItem item = target.item(
                     bytes -> {
                         target.announceTo(Objects.requireNonNull(arrival));
                         receivedBytes = target.position();
@@ -317,6 +318,12 @@ final class Prefetches {
                         lacksSpace |= receivedBytes % WINDOW_BYTES == 0 && !hasEnoughFreeSpace();
                     },
                     () -> lacksSpace || owner.isClosed() || (isEnded && parts.nanoTime() - cancelNanos >= 0));
+            return item.watchedBy(sign -> {
+                if (sign == SignOfLife.BYTES || !peer.equals(upload.originNodeId())) {
+                    Objects.requireNonNull(arrival).expectMore();
+                    parts.counters().signOfLife();
+                }
+            });
         }
 
         /**

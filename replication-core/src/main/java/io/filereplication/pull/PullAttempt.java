@@ -15,6 +15,7 @@ import io.filereplication.fetch.HoldRouter;
 import io.filereplication.fetch.Races;
 import io.filereplication.fetch.ResumableFile;
 import io.filereplication.fetch.Routes;
+import io.filereplication.fetch.SignOfLife;
 import io.filereplication.fetch.Stripes;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.store.PullStore;
@@ -252,11 +253,12 @@ final class PullAttempt {
             }
         }
         if (peer != null && !batch.isEmpty()) {
-            fetch(parts, peer, batch);
+            fetch(parts, peer, batch, open);
         }
     }
 
-    private static void fetch(PullParts parts, NodeId peer, List<PullAttempt> attempts) throws InterruptedException {
+    private static void fetch(PullParts parts, NodeId peer, List<PullAttempt> attempts, List<PullAttempt> open)
+            throws InterruptedException {
         long[] offsets = attempts.stream()
                 .mapToLong(attempt -> attempt.file().partial().length())
                 .toArray();
@@ -268,6 +270,7 @@ final class PullAttempt {
                 items.add(attempt.item(
                         peer, review == null || attempt.relaying == null ? null : attempt.relaying.join(review)));
             }
+            items.set(0, items.get(0).watchedBy(sign -> attempts.get(0).onSignOfLife(peer, sign, open)));
             Fetcher fetcher = parts.peers().fetcher();
             outcomes = fetcher.fetch(peer, items);
         } finally {
@@ -327,6 +330,22 @@ final class PullAttempt {
                             count(peer, bytes);
                         },
                         () -> isStopped() || leavesPeer.getAsBoolean());
+    }
+
+    /**
+     * Keeps the puts and the later members of the chain waiting for all {@code open} attempts of the job. Only a
+     * relay's keep-alive counts, because a relay stops waiting when its own fetch shows no sign of life.
+     */
+    private void onSignOfLife(NodeId peer, SignOfLife sign, List<PullAttempt> open) {
+        if (sign == SignOfLife.BYTES || (relaying != null && relaying.isRelay(peer))) {
+            for (PullAttempt attempt : open) {
+                attempt.item.progress().incrementAndGet();
+                if (attempt.arrival != null) {
+                    attempt.arrival.expectMore();
+                }
+            }
+            parts.counters().signOfLife();
+        }
     }
 
     private void count(NodeId sender, long bytes) {

@@ -73,7 +73,7 @@ final class PullWorker {
     /**
      * Runs the job. After an unexpected failure, some items have no result.
      *
-     * @param isInRequest true for the few small files that a hold request fetches before it responds
+     * @param isInRequest true for the few small files that a hold request has started at once
      */
     void run(Job job, boolean isInRequest) throws InterruptedException {
         if (job.items().isEmpty()) {
@@ -191,7 +191,7 @@ final class PullWorker {
 
     private HashedCopy hashAndPromise(Item item) {
         try {
-            return files.hashAndPromise(item.entry(), item.hashedBytes()::addAndGet);
+            return files.hashAndPromise(item.entry(), item.progress()::addAndGet);
         } catch (StorageException e) {
             parts.log()
                     .failure(

@@ -164,7 +164,12 @@ public record PullerConfig(
 
     /** The number of workers that the scheduler should have. */
     public int threads() {
-        return 2 * workers + 1 + PullQueue.SMALL_HOLD_WORKERS + Prefetches.MAX_UPLOADS + BACKGROUND_THREADS;
+        return 2 * workers
+                + 1
+                + PullQueue.SMALL_HOLD_WORKERS
+                + Pulls.MAX_AT_ONCE
+                + Prefetches.MAX_UPLOADS
+                + BACKGROUND_THREADS;
     }
 
     private static <T extends Comparable<T>> void range(String name, T value, T above, T max) {

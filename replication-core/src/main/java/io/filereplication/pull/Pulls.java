@@ -72,6 +72,10 @@ final class Pulls {
      * The maximum number of queued hold requests for small files, and also for large files. The largest change fits.
      */
     static final int MAX_HOLDS = 16_384;
+    /**
+     * The maximum number of jobs that hold requests have started without the queue. A server handles as many requests.
+     */
+    static final int MAX_AT_ONCE = 12;
 
     private static final int MAX_FILES_PER_SWITCH = 1_000;
     /**
@@ -113,6 +117,8 @@ final class Pulls {
     final Owner.Slot publishing;
     /** True from the time when a worker is scheduled until it takes its job from the queue. */
     private boolean isWorkerScheduled;
+
+    private int jobsAtOnce;
 
     private boolean isChangeRetryScheduled;
     private Life life = Life.REPLAYING;
@@ -398,8 +404,8 @@ final class Pulls {
     }
 
     /**
-     * A started job. {@code line} is the part of the queue whose worker it occupies, or null if the job runs on the
-     * thread of a hold request.
+     * A started job. {@code line} is the part of the queue whose worker it occupies, or null if a hold request has
+     * started the job at once.
      */
     record Started(Job job, PullQueue.@Nullable Line line) {}
 
@@ -420,6 +426,10 @@ final class Pulls {
         return new Started(start(line.purpose, pulls), line);
     }
 
+    boolean canTakeAtOnce() {
+        return jobsAtOnce < MAX_AT_ONCE;
+    }
+
     /**
      * Starts the pulls of these holds without waiting for a free worker. The caller passes the result to {@link #run}.
      */
@@ -429,6 +439,7 @@ final class Pulls {
                 .flatMap(hold -> pullsOf(hold.entry.path()).stream()
                         .filter(pull -> pull.state instanceof Queued && pull.hold() == hold))
                 .toList();
+        jobsAtOnce++;
         return new Started(start(Purpose.HOLD, pulls), null);
     }
 
@@ -440,7 +451,7 @@ final class Pulls {
                 Job.Item item = hold == null
                         ? new Job.Item(pull.entry, pull.occasion, queued.sinceNanos(), pull.findings, new AtomicLong())
                         : new Job.Item(
-                                hold.entry, Occasion.HOLD, queued.sinceNanos(), Job.Findings.NONE, hold.hashedBytes);
+                                hold.entry, Occasion.HOLD, queued.sinceNanos(), Job.Findings.NONE, hold.progress);
                 become(pull, new Running(purpose, item, hold, members.changes()), "a worker is free");
                 items.add(item);
             }
@@ -464,6 +475,8 @@ final class Pulls {
     private void onJobEnded(Started started) {
         if (started.line() != null) {
             queue.release(started.line());
+        } else {
+            jobsAtOnce--;
         }
         for (Job.Item item : started.job().items()) {
             if (runningWith(item) != null) {

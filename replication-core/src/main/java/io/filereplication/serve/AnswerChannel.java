@@ -19,6 +19,14 @@ public interface AnswerChannel {
     void send(ByteBuffer message) throws IOException;
 
     /**
+     * Returns a number that changes while the connection writes the bytes of any message, or a constant if the channel
+     * cannot tell. Must not block.
+     */
+    default long writeMark() {
+        return 0;
+    }
+
+    /**
      * Runs {@code action} when the channel no longer reads the memory of any earlier message, or never if the channel
      * cannot tell. Neither this method nor the action may block.
      */

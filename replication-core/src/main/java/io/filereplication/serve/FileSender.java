@@ -41,8 +41,13 @@ final class FileSender {
     private static final Logger LOG = LoggerFactory.getLogger(FileSender.class);
     private static final int MAX_REPORTED = 1_024;
     private static final long QUIET_NANOS = TimeUnit.MINUTES.toNanos(1);
-    /** A relay gives up a request if it has received no chunk for this long. */
+    /** A relay gives up a request if its own fetch has shown no sign of life for this long. */
     private static final Duration RELAY_TIMEOUT = Duration.ofSeconds(10);
+    /**
+     * A relay also gives up after this time without a chunk. The peer would take it for unreachable after its progress
+     * timeout, which is a minute by default.
+     */
+    private static final Duration CHUNK_TIMEOUT = Duration.ofSeconds(50);
     /** A change of the chain's order causes no event. */
     private static final Duration ORDER_POLL = Duration.ofMillis(500);
     /** The end of a direct write causes no event. */
@@ -230,10 +235,17 @@ final class FileSender {
      */
     private void await(Arrival file, Condition condition, Duration maxPause) throws IOException, StorageException {
         Deadline idle = new Deadline(scheduler, RELAY_TIMEOUT);
-        for (var change = file.nextChange(); !condition.holds() && !idle.isOver(); change = file.nextChange()) {
+        Deadline chunk = new Deadline(scheduler, CHUNK_TIMEOUT);
+        for (var change = file.nextChange();
+                !condition.holds() && !idle.isOver() && !chunk.isOver();
+                change = file.nextChange()) {
+            long verifiedBefore = file.verifiedBytes();
             try {
                 if (scheduler.await(change, maxPause)) {
                     idle = new Deadline(scheduler, RELAY_TIMEOUT);
+                }
+                if (file.verifiedBytes() > verifiedBefore) {
+                    chunk = new Deadline(scheduler, CHUNK_TIMEOUT);
                 }
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();

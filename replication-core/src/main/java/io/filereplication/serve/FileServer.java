@@ -303,7 +303,7 @@ public final class FileServer implements AutoCloseable {
         ByteBuffer buffer = capacity.buffers.take();
         counters.began(peer);
         boolean sent = false;
-        try (ResponseWriter writer = new ResponseWriter(out, request.response(), buffer, scheduler, counters)) {
+        try (ResponseWriter writer = new ResponseWriter(out, request.response(), buffer, capacity, counters)) {
             sender.send(peer, items, writer);
             sent = true;
         } finally {

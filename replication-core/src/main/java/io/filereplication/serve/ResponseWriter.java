@@ -29,9 +29,12 @@ final class ResponseWriter implements AutoCloseable {
     /** The buffer is sent once it has this many sealed bytes. */
     private static final int SEND_FROM_BYTES = 512 * 1024;
 
+    private static final Duration SLOW_SEND = Duration.ofSeconds(3);
+
     private final WatchedChannel out;
     private final ResponseSealer sealer;
     private final ByteBuffer buffer;
+    private final ServeCapacity capacity;
     private final Scheduler scheduler;
     private final ServeCounters counters;
     private final ReentrantLock order = new ReentrantLock();
@@ -43,11 +46,16 @@ final class ResponseWriter implements AutoCloseable {
 
     /** Starts the timer. The writer owns {@code buffer} until {@link #close()}. */
     ResponseWriter(
-            WatchedChannel out, ResponseSealer sealer, ByteBuffer buffer, Scheduler scheduler, ServeCounters counters) {
+            WatchedChannel out,
+            ResponseSealer sealer,
+            ByteBuffer buffer,
+            ServeCapacity capacity,
+            ServeCounters counters) {
         this.out = out;
         this.sealer = sealer;
         this.buffer = buffer;
-        this.scheduler = scheduler;
+        this.capacity = capacity;
+        this.scheduler = capacity.scheduler;
         this.counters = counters;
         this.lastSentNanos = scheduler.nanoTime();
         this.tick = scheduler.schedule(ServeConfig.WAIT_INTERVAL, this::tick);
@@ -137,6 +145,9 @@ final class ResponseWriter implements AutoCloseable {
         if (out.giveUpIfStalled(ServeConfig.STALL_TIMEOUT)) {
             counters.stalledReaders.increment();
             return;
+        }
+        if (out.isSlow(SLOW_SEND)) {
+            capacity.onSlowSend();
         }
         long idle = scheduler.nanoTime() - lastSentNanos;
         long left = ServeConfig.WAIT_INTERVAL.toNanos() - idle;

@@ -49,6 +49,9 @@ public final class ServeCapacity {
     /** The same limit for one member. */
     public static final int MAX_HOLDS_PER_PEER = 4;
 
+    /** The socket's buffer still holds bytes for this long after a slow send has returned. */
+    private static final Duration SLOW_SEND_MEMORY = Duration.ofSeconds(30);
+
     final BandwidthLimits<NodeId> outgoing;
     final Scheduler scheduler;
     final TransferBuffers buffers = new TransferBuffers();
@@ -84,6 +87,8 @@ public final class ServeCapacity {
     private final Permits smallTransfers;
 
     private final LongAdder unserved = new LongAdder();
+    /** Until this time, the node counts as sending slowly. */
+    private volatile long slowUntilNanos;
 
     /**
      * Creates the shared capacity with all permits free.
@@ -94,6 +99,7 @@ public final class ServeCapacity {
     public ServeCapacity(ServeConfig config, BandwidthLimits<NodeId> outgoing, Scheduler scheduler) {
         this.outgoing = Objects.requireNonNull(outgoing, "outgoing");
         this.scheduler = Objects.requireNonNull(scheduler, "scheduler");
+        this.slowUntilNanos = scheduler.nanoTime();
         this.transfers = new Permits(config.maxTransfers(), config.maxTransfersPerPeer());
         this.smallTransfers = new Permits(config.maxSmallTransfers(), Math.max(1, config.maxSmallTransfers() / 2));
         this.refusals = new Permits(config.maxRefusals(), config.maxRefusalsPerPeer());
@@ -125,6 +131,16 @@ public final class ServeCapacity {
     /** Leaves the buffers to the other nodes of this process, and to later ones. Call this when the node closes. */
     public void releaseBuffers() {
         buffers.close();
+    }
+
+    /** Records that the bytes of a message have been leaving for seconds. */
+    void onSlowSend() {
+        slowUntilNanos = scheduler.nanoTime() + SLOW_SEND_MEMORY.toNanos();
+    }
+
+    /** Returns true if a recent message to any peer has taken several seconds. */
+    public boolean sendsSlowly() {
+        return scheduler.nanoTime() - slowUntilNanos < 0;
     }
 
     /** Number of messages for groups that this node does not serve. */

@@ -15,7 +15,7 @@ public record ServeConfig(int maxTransfers, int maxTransfersPerPeer, int maxSmal
     /** The largest number of transfers of each kind. */
     public static final int MAX_TRANSFERS = 1_024;
 
-    /** Timeout for sending one message of at most 1 MiB. When it expires, the server aborts the response. */
+    /** The server aborts a response whose connection has taken no bytes for this long. */
     static final Duration STALL_TIMEOUT = Duration.ofSeconds(30);
     /** Idle time after which the server sends a {@code wait} keep-alive. Peers rely on this value. */
     static final Duration WAIT_INTERVAL = Duration.ofSeconds(1);

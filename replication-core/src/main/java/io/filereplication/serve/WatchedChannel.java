@@ -1,6 +1,7 @@
 package io.filereplication.serve;
 
 import io.filereplication.time.Scheduler;
+import io.filereplication.wire.Protocol;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
@@ -19,6 +20,10 @@ final class WatchedChannel {
     private @Nullable Thread sending;
 
     private long sinceNanos;
+    /** The start of the current send, or the latest check that has found a new {@link #writeMark}. */
+    private long movedNanos;
+
+    private long writeMark;
     private boolean givenUp;
     private boolean interrupted;
 
@@ -33,6 +38,7 @@ final class WatchedChannel {
             throwIfGivenUp();
             sending = Thread.currentThread();
             sinceNanos = scheduler.nanoTime();
+            movedNanos = sinceNanos;
         }
         try {
             out.send(message);
@@ -55,7 +61,7 @@ final class WatchedChannel {
      */
     void sendWatched(ByteBuffer message, Duration timeout, Runnable stalled) throws IOException {
         Scheduler.Cancellable watch = scheduler.schedule(timeout, () -> {
-            if (giveUpIfStalled(timeout)) {
+            if (giveUpIfBlocked(timeout)) {
                 stalled.run();
             }
         });
@@ -78,10 +84,27 @@ final class WatchedChannel {
     }
 
     /**
-     * Aborts the channel if the current send has been blocked for {@code timeout}. Returns true if this call aborted
-     * it.
+     * Aborts the channel if the connection has written no bytes for {@code timeout} during the current send, or if the
+     * send has taken {@link Protocol#MAX_MESSAGE_TIME}. Call this regularly. Returns true if this call aborted it.
      */
-    synchronized boolean giveUpIfStalled(Duration timeout) {
+    boolean giveUpIfStalled(Duration timeout) {
+        long mark = out.writeMark();
+        synchronized (this) {
+            long now = scheduler.nanoTime();
+            if (mark != writeMark) {
+                writeMark = mark;
+                movedNanos = now;
+            }
+            return giveUpIfBlocked(now - movedNanos >= timeout.toNanos() ? timeout : Protocol.MAX_MESSAGE_TIME);
+        }
+    }
+
+    /** Returns true if {@link #giveUpIfStalled} has found the current send still writing bytes after {@code time}. */
+    synchronized boolean isSlow(Duration time) {
+        return sending != null && movedNanos - sinceNanos >= time.toNanos();
+    }
+
+    private synchronized boolean giveUpIfBlocked(Duration timeout) {
         boolean stalled = !givenUp && sending != null && scheduler.nanoTime() - sinceNanos >= timeout.toNanos();
         if (stalled) {
             giveUp();

@@ -1,6 +1,7 @@
 package io.filereplication.wire;
 
 import io.filereplication.PrefixDigests;
+import java.time.Duration;
 
 /**
  * The constants of the protocol. Both sides must agree on them, so none is a setting.
@@ -35,6 +36,8 @@ public final class Protocol {
     public static final int FRAME_HEADER_BYTES = 116;
     /** Maximum length of a response message, without the data of a frame. */
     public static final int MAX_RESPONSE_MESSAGE_BYTES = 120;
+    /** The longest time for which either side waits for one message while bytes pass on its connection. */
+    public static final Duration MAX_MESSAGE_TIME = Duration.ofMinutes(30);
 
     /** "FREP". */
     static final int MAGIC = 0x46524550;

@@ -470,6 +470,19 @@ class WriteQuorumTest {
     }
 
     @Test
+    void aVoterMayRegainLostProgressSlowlyButNotForEver() {
+        long startNanos = time.nanoTime();
+        Duration attempt = TIMEOUT.multipliedBy(2);
+        responses.put(B, () -> HoldAnswer.fetching((time.nanoTime() - startNanos) % attempt.toNanos() / 1_000_000_000));
+        CompletableFuture<Long> held = put(1 << 20);
+
+        time.advance(attempt.multipliedBy(4));
+        assertThat(held).isNotDone();
+        time.advance(attempt);
+        assertThat(held).isCompletedExceptionally();
+    }
+
+    @Test
     void aPutReturnsSoonAfterItsLastChunk() {
         long[] received = {0};
         for (int millis = 5_000; millis < 6_000; millis += 250) {

@@ -539,6 +539,7 @@ class FileServerTest {
 
         scheduler.advance(Duration.ofSeconds(29));
         assertThat(serving.isDone()).isFalse();
+        assertThat(node.capacity.sendsSlowly()).isFalse();
         scheduler.advance(Duration.ofSeconds(3));
 
         assertThat(serving.get(1, TimeUnit.MINUTES))
@@ -547,6 +548,39 @@ class FileServerTest {
         thread.join();
         assertThat(node.server().stats().stalledReaders()).isEqualTo(1);
         assertOnlyItsBufferIsGone(before, session);
+    }
+
+    @Test
+    void aSlowReaderIsGivenUpOnlyIfOneMessageTakesHalfAnHour() throws Exception {
+        ByteBuffer request = connect(CLIENT).request(List.of(range(0, 2 * MIB))).message();
+        CountDownLatch sending = new CountDownLatch(1);
+        AnswerChannel slow = new AnswerChannel() {
+            @Override
+            public void send(ByteBuffer message) throws IOException {
+                sending.countDown();
+                try {
+                    new CountDownLatch(1).await();
+                } catch (InterruptedException e) {
+                    throw new IOException("interrupted", e);
+                }
+            }
+
+            @Override
+            public long writeMark() {
+                return Duration.ofNanos(scheduler.nanoTime()).toSeconds() / 20;
+            }
+        };
+        FutureTask<Boolean> serving = new FutureTask<>(() -> node.server().serve(request, slow));
+        new Thread(serving, "serving").start();
+        assertThat(sending.await(1, TimeUnit.MINUTES)).isTrue();
+
+        scheduler.advance(Duration.ofMinutes(29));
+        assertThat(node.server().stats().stalledReaders()).isZero();
+        assertThat(node.capacity.sendsSlowly()).isTrue();
+        scheduler.advance(Duration.ofMinutes(2));
+
+        assertThatThrownBy(() -> serving.get(1, TimeUnit.MINUTES)).hasCauseInstanceOf(IOException.class);
+        assertThat(node.server().stats().stalledReaders()).isEqualTo(1);
     }
 
     @Test
