@@ -32,6 +32,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /**
@@ -143,6 +144,17 @@ final class ForwardingTest {
 
             putFromFileSlowly(FilePath.of("d/same-size"), content(SIZE));
             assertThat(askedForUploads).contains(node(1).id());
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, true", "1, false"})
+    void aPutFromAFileIsForwardedOnlyUpToSixtyFourMib(int bytesAboveLimit, boolean isForwarded) {
+        run(2, () -> {
+            // A disk in memory stores no trailing zeros.
+            putFromFileSlowly(PATH, world.book().newContent(64 * CHUNK + bytesAboveLimit, 0));
+
+            assertThat(askedForUploads.contains(node(1).id())).isEqualTo(isForwarded);
         });
     }
 
