@@ -28,10 +28,24 @@ final class SteadyWriting {
     /**
      * The result of the measured puts.
      *
+     * @param seconds the latency of each put, in ascending order
      * @param copies the bytes that node 1 has sent, divided by the bytes of the files
      * @param linkShare the bytes of the files, divided by those that a link can carry until the last acknowledgement
      */
-    record Outcome(double medianSeconds, double maxSeconds, double copies, double linkShare) {}
+    record Outcome(List<Double> seconds, double copies, double linkShare) {
+        double maxSeconds() {
+            return seconds.get(seconds.size() - 1);
+        }
+
+        /** The mean latency without the {@code omitted} slowest puts. */
+        double meanSeconds(int omitted) {
+            return seconds.stream()
+                    .limit(seconds.size() - omitted)
+                    .mapToDouble(each -> each)
+                    .average()
+                    .orElseThrow();
+        }
+    }
 
     private final Load load;
     private final Kernel kernel;
@@ -90,10 +104,7 @@ final class SteadyWriting {
         world.checks().everyNode();
         double bytes = puts * load.kib() * 1024.0;
         outcome = new Outcome(
-                latencies.get(puts / 2),
-                latencies.get(puts - 1),
-                (links.sentBytes(origin.id()) - sentBefore) / bytes,
-                bytes / seconds / BYTES_PER_SECOND);
+                latencies, (links.sentBytes(origin.id()) - sentBefore) / bytes, bytes / seconds / BYTES_PER_SECOND);
     }
 
     private void start() {

@@ -2,6 +2,7 @@ package io.filereplication.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.filereplication.fetch.Chain;
 import io.filereplication.simulation.SteadyWriting.Failure;
 import io.filereplication.simulation.SteadyWriting.Load;
 import io.filereplication.simulation.SteadyWriting.Outcome;
@@ -28,6 +29,13 @@ final class SteadyWritingTest {
             RelayFault.FULL,
             RelayFault.READ_ONLY);
 
+    /** A member tries a failed relay this often before it avoids the relay for more fetches than a run has. */
+    private static final int LATE_FETCHES = 3;
+    /** A fetch waits at most this long for its relay. */
+    private static final double RELAY_SECONDS = 1;
+    /** The fetch then starts again at the origin, whose link it shares with the writers' other files. */
+    private static final double REFETCH_SECONDS = 2.0 * Chain.BATCH_BYTES / SteadyWriting.BYTES_PER_SECOND;
+
     @BeforeAll
     static void hearErrors() {
         Simulation.prepare();
@@ -53,17 +61,21 @@ final class SteadyWritingTest {
         Load load = new Load(random.nextBoolean() ? 3 : 5, 256 << random.nextInt(3), random.nextBoolean() ? 1 : 4);
         int member = random.nextBoolean() ? 2 : random.nextInt(3, load.voters() + 1);
         Failure failure = new Failure(FAULTS.get(Math.floorMod(seed, FAULTS.size())), member, random.nextInt(3) * 6);
-        // The delay of the simulated log varies widely, so the median of short puts needs more samples.
+        // The delay of the simulated log varies widely, so the mean of short puts needs more samples.
         int puts = 20 * 1024 / load.kib() + 6 * load.writers();
 
         Outcome direct = SteadyWriting.run(seed, load, puts, false, failure);
         Outcome relayed = SteadyWriting.run(seed, load, puts, true, failure);
 
-        assertThat(relayed.medianSeconds())
-                .as("median of %s with %s", load, failure)
-                .isLessThan(1.1 * direct.medianSeconds());
+        // Each late fetch can delay one put of each writer. A median would jump, because the latencies of several
+        // writers form two clusters.
+        assertThat(relayed.meanSeconds(LATE_FETCHES * load.writers()))
+                .as("mean of %s with %s", load, failure)
+                .isLessThan(1.1 * direct.meanSeconds(0));
+        // A queued put waits for the fetch before it, and then for its own.
+        double maxDelay = load.writers() == 1 ? RELAY_SECONDS : 2 * (RELAY_SECONDS + REFETCH_SECONDS);
         assertThat(relayed.maxSeconds())
                 .as("maximum of %s with %s", load, failure)
-                .isLessThan(direct.maxSeconds() + 1);
+                .isLessThan(direct.maxSeconds() + maxDelay);
     }
 }
