@@ -97,6 +97,11 @@ final class Calls {
             }
             kernel.note("call failed", 0);
             kernel.trace().comment(name + " on " + node + ": " + e);
+        } catch (IllegalStateException e) {
+            // A listing fails if its node closes meanwhile, because it may be incomplete.
+            if (!life.isClosing() || !String.valueOf(e.getMessage()).startsWith("Cannot list the trash")) {
+                throw e;
+            }
         } finally {
             running.remove(name);
         }
