@@ -76,11 +76,13 @@ final class CheckersBiteTest {
             new Bug(
                     "an older version's bytes are continued with a newer one's",
                     BrokenFiles::mixesVersions,
-                    "bytes of no registered version", 4),
+                    "bytes of no registered version",
+                    4),
             new Bug(
                     "a file of the right size is taken for present",
                     BrokenFiles::sizeIsEnough,
-                    "but lacks|other bytes|its bytes differ", 60),
+                    "but lacks|other bytes|its bytes differ",
+                    60),
             new Bug(
                     "publishing does not look at the manifest again",
                     BrokenManifest::doesNotHearOfDeletes,
@@ -101,7 +103,8 @@ final class CheckersBiteTest {
             new Bug(
                     "no fsync before the rename",
                     BrokenFiles::doesNotSyncFiles,
-                    "no registered version after a restart", 9),
+                    "no registered version after a restart",
+                    9),
             new Bug(
                     "a drop looks like an enqueue to the scan",
                     BrokenManifest::scanLosesWhatFindsNoRoom,
@@ -114,7 +117,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(views) a follower misses the deletes of a change",
                     BrokenViews::missesDeletes,
-                    "a followed view is not the manifest", 2),
+                    "a followed view is not the manifest",
+                    2),
             new Bug(
                     "(views) a follower takes its first view for current",
                     BrokenViews::staysAtItsFirstView,
@@ -124,15 +128,18 @@ final class CheckersBiteTest {
             new Bug(
                     "a copy that was found to be bad is only busy",
                     BrokenFiles::isBusyWithBadCopies,
-                    "peers are told to ask again", 24),
+                    "peers are told to ask again",
+                    24),
             new Bug(
                     "(changes) the manifest shows a change before the puller has heard of it",
                     BrokenManifest::actsBeforeItHears,
-                    "a part of a change", 39),
+                    "a part of a change",
+                    39),
             new Bug(
                     "a deleted file is asked for for ever",
                     BrokenManifest::doesNotHearOfDeletes,
-                    "does not come to rest", 18),
+                    "does not come to rest",
+                    18),
             new Bug("each attempt begins at zero", BrokenFiles::truncatesAtEachAttempt, "begins at 0 again", 14),
             new Bug("each peer begins at zero", BrokenPeers::beginsAgainAtEachPeer, "begins at 0 again", 34),
             new Bug("what finds no room waits for a restart", BrokenManifest::dropsWhatFindsNoRoom, "but lacks", 21),
@@ -155,15 +162,18 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) a node whose log has failed serves nothing",
                     BrokenOperations::stopsServingWhenTheLogFails,
-                    "whose log has failed", 29),
+                    "whose log has failed",
+                    29),
             new Bug(
                     "(application) the node waits while a callback runs",
                     BrokenOperations::waitsForTheApplication,
-                    "although no worker has one|closing the puller took", 305),
+                    "although no worker has one|closing the puller took",
+                    305),
             new Bug(
                     "(application) a file is published without an event",
                     BrokenFiles::publishesSilently,
-                    "the last event of", 15),
+                    "the last event of",
+                    15),
             new Bug(
                     "(operating) a bandwidth limit is ignored",
                     BrokenOperations::ignoresLimits,
@@ -182,7 +192,8 @@ final class CheckersBiteTest {
             new Bug(
                     "(operating) an own file stays for ever that others have replaced by an unwanted one",
                     BrokenOperations::keepsWhatIsLeftBehind,
-                    "still shows an older version", 15),
+                    "still shows an older version",
+                    15),
             new Bug(
                     "(operating) a file registered in place is overlooked",
                     BrokenOperations::overlooksFilesInPlace,
@@ -201,7 +212,8 @@ final class CheckersBiteTest {
             new Bug(
                     "kept files are deleted after the log was lost",
                     BrokenManifest::hidesItsHistory,
-                    "deleted although it belongs to another history", 9),
+                    "deleted although it belongs to another history",
+                    9),
             new Bug(
                     "a kept file is deleted that a registered file needs",
                     BrokenFiles::collectsNeededFiles,

@@ -16,8 +16,8 @@ import org.junit.jupiter.api.Test;
 
 class PortProbesTest {
     private final ManualScheduler time = new ManualScheduler();
-    private final PortProbes probes =
-            new PortProbes(time, new DataConnections("test", new RaftProperties(), null, FetchConfig.defaults(), address -> {}));
+    private final PortProbes probes = new PortProbes(
+            time, new DataConnections("test", new RaftProperties(), null, FetchConfig.defaults(), address -> {}));
     private final CompletableFuture<Void> started = new CompletableFuture<>();
     private final ServerSocket port = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
 
