@@ -189,9 +189,9 @@ class FollowerLogTest {
     void aRepeatedHeartbeatAfterALossSucceedsButConfirmsNothing() throws Exception {
         LogEntryProto lost = configuration(SECOND_TERM, 3);
         assertThat(ask(FIRST_TERM, null, configuration(FIRST_TERM, 0))).isEqualTo(AppendResult.SUCCESS);
+        commits.add(ProtoUtils.toCommitInfoProto(peers.get(0), lost.getIndex()));
         assertThat(ask(SECOND_TERM, lost)).isEqualTo(AppendResult.INCONSISTENCY);
 
-        commits.add(ProtoUtils.toCommitInfoProto(peers.get(0), lost.getIndex()));
         send(SECOND_TERM, lost);
         assertThat(replies.poll(60, TimeUnit.SECONDS)).satisfies(reply -> {
             assertThat(reply.getResult()).isEqualTo(AppendResult.SUCCESS);
