@@ -175,7 +175,7 @@ final class Arrival {
     /** The step if no other server has changed this server's view of the history. */
     private Step withoutNews() {
         if (record.origin().isUnchecked()) {
-            return record.origin().returns() ? countReturns() : waitFor(untilMember());
+            return record.origin().returns() ? countReturns() : checkBootstrap();
         }
         if (!record.ownsFiles() || record.history() == null) {
             return withoutHistory();
@@ -191,6 +191,30 @@ final class Arrival {
         return facts.local().stored() == LocalGroup.Stored.NOTHING
                 ? new Step.Store(record.withoutFiles())
                 : join(reply -> false);
+    }
+
+    /**
+     * A snapshot hides if this server was a member before. If the file group lists it, its log may have needed votes.
+     */
+    private Step checkBootstrap() {
+        List<Referral.View> files = fellows.stream()
+                .filter(reply -> reply.record().ownsFiles())
+                .flatMap(reply -> Stream.ofNullable(reply.files()))
+                .filter(view -> !view.members().voters().isEmpty())
+                .toList();
+        boolean isOpenQuestion =
+                isMember() && record.mayBeBootstrapping() && firstVoters().isEmpty();
+        if (!isOpenQuestion || (files.isEmpty() && !fellows.silent().isEmpty())) {
+            return waitFor(
+                    isOpenQuestion
+                            ? "for a reply of "
+                                    + Survey.names(List.copyOf(fellows.silent().keySet()))
+                            : untilMember());
+        }
+        return new Step.Store(
+                files.stream().anyMatch(view -> view.needs(self))
+                        ? record.with(record.origin().checked())
+                        : record.ofEarlierGroup());
     }
 
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
@@ -374,8 +398,8 @@ final class Arrival {
                 && firstVoters().isEmpty()
                 && fellows.silent().isEmpty()
                 && fellows.stream()
-                        .allMatch(reply -> reply.record().origin().hasJoined()
-                                && !reply.record().origin().isUnchecked()
+                        .allMatch(reply -> reply.record().origin().equals(GroupRecord.Origin.JOINED)
+                                && !reply.record().isConfirmed()
                                 && (!reply.hasLog() || own.equals(reply.record().history())));
     }
 

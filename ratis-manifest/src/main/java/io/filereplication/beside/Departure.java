@@ -79,7 +79,14 @@ final class Departure {
                         || !server.getValue().mayBeLost())
                 .findFirst()
                 .map(server -> server.getKey().getId() + " may still have that group, and does not reply ("
-                        + server.getValue().reason() + ")");
+                        + server.getValue().reason() + ")" + adviceOnSilence(facts));
+    }
+
+    private static String adviceOnSilence(Facts facts) {
+        return facts.requests().contains(Facts.Request.DELETION)
+                        && !facts.requests().contains(Facts.Request.FORCE)
+                ? ". If the group is deleted and that server is permanently lost, call forceDeleteFiles"
+                : "";
     }
 
     private static Step whileResting(Facts facts) {
@@ -140,14 +147,16 @@ final class Departure {
             return Optional.of("that group's directory is still on " + Survey.names(storing)
                     + ", so the group returns at the next start there");
         }
-        // Release 0.7.0 may have given the group that has moved away the files of an earlier one.
-        boolean mayHaveSplit = !having.isEmpty()
-                && facts.local().stored() == LocalGroup.Stored.LOG
-                && !wasLastMember(facts)
-                && !facts.requests().contains(Facts.Request.FORCE);
-        return mayHaveSplit
-                ? Optional.of("that group has moved away, and has files of another history on " + Survey.names(having))
-                : Optional.empty();
+        return facts.requests().contains(Facts.Request.FORCE) ? Optional.empty() : possibleSplit(facts, survey);
+    }
+
+    /** Release 0.7.0 may have given the group that has moved away the files of an earlier one. Returns a clause. */
+    static Optional<String> possibleSplit(Facts facts, Survey survey) {
+        List<RaftPeer> other = survey.servers(reply -> reply.hasApplication() && facts.isForeign(reply));
+        return other.isEmpty() || facts.local().stored() != LocalGroup.Stored.LOG || wasLastMember(facts)
+                ? Optional.empty()
+                : Optional.of("that group has moved away, and has files of another history on " + Survey.names(other)
+                        + ". Unless it was deleted meanwhile, this server may have the only copy of its files");
     }
 
     private static boolean wasLastMember(Facts facts) {
@@ -171,7 +180,7 @@ final class Departure {
         }
         // A server that was down may have missed its removal.
         boolean mayBeBehind = facts.local().log() != null
-                && facts.local().stored() != LocalGroup.Stored.NOTHING
+                && facts.local().stored() == LocalGroup.Stored.LOG
                 && facts.committedFiles() == null;
         return survey == null
                 || hasMovedAway(facts)

@@ -10,6 +10,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeer;
@@ -98,10 +99,34 @@ public final class Following {
         }
         GroupMembers present = difference(facts).present();
         Step.Change change = facts.confirmedApplication()
+                .or(() -> withSuccessors(facts, present))
                 .filter(wanted -> mayChange(facts) && !wanted.isSame(present))
                 .map(wanted -> new Step.Change(wanted, present))
                 .orElse(null);
         return new Step.Wait(wait.pace(), wait.reason(), neededAgain(facts), change);
+    }
+
+    /**
+     * The application's group needs an election if its leader has left, and that server may be closed soon. So it adds
+     * the last voters that it knows at once, which begins the copying. It removes nobody without a confirmation.
+     */
+    private static Optional<GroupMembers> withSuccessors(Facts facts, GroupMembers present) {
+        Set<RaftPeerId> last = facts.record().trail().lastVoters();
+        if (!facts.isLeaving() || last == null || !present.voters().containsAll(present.all())) {
+            return Optional.empty();
+        }
+        UUID history = facts.record().history();
+        return Objects.requireNonNull(facts.survey()).stream()
+                .filter(reply -> history != null && history.equals(reply.history()))
+                .flatMap(reply -> Stream.ofNullable(reply.application()))
+                .filter(view -> view.oldVoters().isEmpty()
+                        && Trail.ids(view.members().voters()).equals(last))
+                .findFirst()
+                .map(view -> new GroupMembers(
+                        Stream.concat(present.voters().stream(), view.members().voters().stream())
+                                .distinct()
+                                .toList(),
+                        List.of()));
     }
 
     /** The files of a deleted group must not move to a new group with the same id, which has yet to find that out. */

@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
@@ -103,11 +104,12 @@ public final class GroupOwner implements AutoCloseable {
      * Makes one attempt to delete the files. Completes with a clause that says why they stay, if they do.
      *
      * @param isForced true if servers that do not reply are lost for ever
+     * @param permit the owner calls it right before the deletion, which it skips after false. Must not block
      */
-    public CompletableFuture<Optional<String>> delete(LocalGroup removed, boolean isForced) {
+    public CompletableFuture<Optional<String>> delete(LocalGroup removed, boolean isForced, BooleanSupplier permit) {
         Set<Facts.Request> requests =
                 isForced ? Set.of(Facts.Request.DELETION, Facts.Request.FORCE) : Set.of(Facts.Request.DELETION);
-        return send(removed, group -> group.call(requests)).thenApply(OwnedGroup.Outcome::reasonToKeep);
+        return send(removed, group -> group.call(requests, permit)).thenApply(OwnedGroup.Outcome::reasonToKeep);
     }
 
     /** Takes a survey, and completes with the reason why {@code server} must keep running, if there is one. */
@@ -129,7 +131,7 @@ public final class GroupOwner implements AutoCloseable {
     }
 
     private CompletableFuture<Facts> survey(LocalGroup target) {
-        return send(target, group -> group.call(Set.of())).thenApply(OwnedGroup.Outcome::facts);
+        return send(target, group -> group.call(Set.of(), () -> false)).thenApply(OwnedGroup.Outcome::facts);
     }
 
     /** The groups that do not rest. */

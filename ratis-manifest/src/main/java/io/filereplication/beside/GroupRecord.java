@@ -44,6 +44,15 @@ public record GroupRecord(
         static final Origin UNKNOWN = new Origin(false, false, Set.of(), false);
         static final Origin JOINED = new Origin(false, true, Set.of(), false);
 
+        static Origin returningTo(Set<RaftPeerId> founders) {
+            return new Origin(true, true, founders, true);
+        }
+
+        /** The former founders stay, because they tell a replay of the same group's log from that of a new one. */
+        Origin unchecked() {
+            return new Origin(true, true, founders, false);
+        }
+
         Origin checked() {
             return new Origin(false, hasJoined, founders, returns);
         }
@@ -101,8 +110,7 @@ public record GroupRecord(
      */
     GroupRecord onNewLog(boolean mayBeAnother) {
         boolean hasPast = isConfirmed || history != null || !trail.addresses().isEmpty();
-        return with(trail.inNewLog())
-                .with(hasPast && mayBeAnother ? new Origin(true, true, origin.founders(), false) : Origin.JOINED);
+        return with(trail.inNewLog()).with(hasPast && mayBeAnother ? origin.unchecked() : Origin.JOINED);
     }
 
     /**
@@ -112,6 +120,9 @@ public record GroupRecord(
         Replica own = local.application();
         Replica files = local.files();
         GroupRecord next = updated(self, local.log(), own == null);
+        if (!local.storesApplication() && !next.origin.returns()) {
+            next = next.with(next.origin.checked()); // The new log is gone, so the record is as good as it was before.
+        }
         if (!next.ownsFiles()) {
             return next;
         }
@@ -138,7 +149,7 @@ public record GroupRecord(
                         && (log.isNew() || origin.isUnchecked())
                         && !log.showsAdditionOf(self, origin.founders()))) {
             // A server that never became a member has learned nothing.
-            return isRemoved && !origin.returns() ? with(origin.checked()) : this;
+            return this;
         }
         GroupRecord next = origin.isUnchecked() && !origin.returns() ? checked(self, log, isRemoved) : this;
         if (next.origin.isUnchecked() && !isRemoved) {
@@ -156,14 +167,24 @@ public record GroupRecord(
             founders = Trail.ids(log.firstVoters()); // A restart has lost the initial members.
         }
         if (trail.endsWith(founders)) {
-            return with(new Origin(true, true, founders, true));
+            return with(Origin.returningTo(founders));
         }
         if (!log.isCaughtUp() && !isRemoved) {
             return this;
         }
-        return log.hasAddedAgain(self)
-                ? with(origin.checked())
-                : new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED);
+        if (log.hasAddedAgain(self)) {
+            return with(origin.checked());
+        }
+        return mayBeBootstrapping() && log.firstVoters().isEmpty() && !isRemoved ? this : ofEarlierGroup();
+    }
+
+    /** Returns true if this server has begun a file group that has no history yet, so no witness can recognize it. */
+    boolean mayBeBootstrapping() {
+        return isConfirmed && history == null;
+    }
+
+    GroupRecord ofEarlierGroup() {
+        return new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED);
     }
 
     /** A founder may bootstrap the file group, unless at least half of the founders have left. */

@@ -50,6 +50,7 @@ public interface LocalGroup {
      * The result of {@link #inspect}.
      *
      * @param application null if the server lacks the application's group
+     * @param storesApplication true if the server has that group, or its directory
      * @param log see {@link #readLog}
      * @param files null if the server lacks the file group
      * @param history that of the file group's committed entries; null unless it runs and has some
@@ -57,6 +58,7 @@ public interface LocalGroup {
      */
     record Inspection(
             @Nullable Replica application,
+            boolean storesApplication,
             @Nullable ApplicationLog log,
             Parts parts,
             Stored stored,

@@ -4,17 +4,9 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
- * The pure function that decides the life of a file group on one server:
+ * The pure function that decides the life of a file group on one server. docs/internals/flow.md has the diagram.
  *
- * <pre>
- *             added                 history found              removed               proof, or deleted
- *   resting ---------> arriving -------------------> beside -----------> leaving ---------------------> resting
- *      |                Arrival                     Following            Departure                         |
- *      +------------------------------- recalled ---------------------------^                 deleteFiles  v
- *                                                                                                        gone
- * </pre>
- *
- * <p>These states are not stored. Each step follows from the facts, so a restart or a new leader continues anywhere.
+ * <p>Its states are not stored. Each step follows from the facts, so a restart or a new leader continues anywhere.
  */
 final class NextStep {
     private NextStep() {}

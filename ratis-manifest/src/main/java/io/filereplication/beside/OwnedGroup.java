@@ -20,6 +20,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -98,9 +99,11 @@ final class OwnedGroup {
      * A caller that waits for facts from a survey with at least this number.
      *
      * @param deletion the requests of an attempt to delete the files; none if the caller only reads
+     * @param permit see {@link GroupOwner#delete}
      * @param result gets the last facts, and the reason to keep the files if there is one
      */
-    private record Call(long survey, Set<Facts.Request> deletion, CompletableFuture<Outcome> result) {}
+    private record Call(
+            long survey, Set<Facts.Request> deletion, BooleanSupplier permit, CompletableFuture<Outcome> result) {}
 
     record Outcome(Facts facts, Optional<String> reasonToKeep) {}
 
@@ -182,8 +185,8 @@ final class OwnedGroup {
     }
 
     /** Completes after a new survey, when no step is left to take on this server. */
-    CompletableFuture<Outcome> call(Set<Facts.Request> deletion) {
-        Call call = new Call(surveyor.nextNumber(), deletion, new CompletableFuture<>());
+    CompletableFuture<Outcome> call(Set<Facts.Request> deletion, BooleanSupplier permit) {
+        Call call = new Call(surveyor.nextNumber(), deletion, permit, new CompletableFuture<>());
         calls.add(call);
         proceed();
         return call.result();
@@ -300,6 +303,11 @@ final class OwnedGroup {
             start(start, facts);
             return;
         }
+        if (step instanceof Step.Release && facts.survey() != null) {
+            Departure.possibleSplit(facts, facts.survey())
+                    .ifPresent(
+                            reason -> log.warn(LOG, "stops serving the files of {}, because {}", facts.id(), reason));
+        }
         if (step instanceof Step.Open || step instanceof Step.Release) {
             forgetOthers();
         }
@@ -347,6 +355,10 @@ final class OwnedGroup {
 
     /** The log goes first, so that no crash leaves a member that has promised files and lacks them. */
     private void delete(Call call, Facts facts) {
+        if (!call.permit().getAsBoolean()) {
+            end(call, facts, Optional.of("the caller has given up"));
+            return;
+        }
         LocalGroup target = group;
         calls.remove(call);
         var unused = submit(stored -> {

@@ -24,6 +24,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -42,6 +43,8 @@ import org.slf4j.LoggerFactory;
 final class ApplicationGroups implements StateMachine.Registry {
     private static final Logger LOG = LoggerFactory.getLogger(ApplicationGroups.class);
     private static final Duration INTERVAL = Duration.ofMillis(250);
+    /** Enough for two surveys with silent servers. */
+    private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(30);
 
     private final GroupTable table;
     private final GroupHomes homes;
@@ -186,11 +189,7 @@ final class ApplicationGroups implements StateMachine.Registry {
         }
         HostedGroup removed = HostedGroup.removed(table, homes, id);
         while (true) {
-            CompletableFuture<Optional<String>> attempt = table.owner.delete(removed, isForced);
-            while (!table.scheduler.await(attempt, INTERVAL)) {
-                requireRunning();
-            }
-            Optional<String> reason = HostedGroup.join(attempt);
+            Optional<String> reason = attemptDeletion(removed, isForced, deadline);
             if (reason.isEmpty()) {
                 return;
             }
@@ -199,10 +198,30 @@ final class ApplicationGroups implements StateMachine.Registry {
                 throw new MemberChangeException(
                         Kind.TIMED_OUT,
                         "The files of " + id + " may still need " + table.shared.self + ", because " + reason.get()
-                                + ". Nothing was deleted. Try again later"
-                                + (isForced ? "" : ", or call forceDeleteFiles if that group is deleted everywhere"));
+                                + ". Nothing was deleted. Try again later");
             }
             table.scheduler.sleep(INTERVAL);
+        }
+    }
+
+    /** Returns the reason why the files stay. Once the deletion has begun, it is awaited without a limit. */
+    private Optional<String> attemptDeletion(HostedGroup removed, boolean isForced, Deadline deadline)
+            throws IOException, InterruptedException {
+        Deadline limit = new Deadline(table.scheduler, Collections.max(List.of(deadline.left(), ATTEMPT_TIMEOUT)));
+        // Either the owner begins the deletion, or this thread gives up.
+        AtomicBoolean isDecided = new AtomicBoolean();
+        CompletableFuture<Optional<String>> attempt =
+                table.owner.delete(removed, isForced, () -> !isDecided.getAndSet(true));
+        try {
+            while (!table.scheduler.await(attempt, INTERVAL)) {
+                requireRunning();
+                if (limit.isOver() && !isDecided.getAndSet(true)) {
+                    return Optional.of("the server has not finished its last step for that group");
+                }
+            }
+            return HostedGroup.join(attempt);
+        } finally {
+            isDecided.set(true);
         }
     }
 
@@ -250,7 +269,7 @@ final class ApplicationGroups implements StateMachine.Registry {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
-        moving.removeIf(id -> table.find(GroupBeside.idOf(id)) == null && !wasServing(id));
+        moving.retainAll(table.owner.ids());
         if (!moving.isEmpty()) {
             log.error(
                     LOG,

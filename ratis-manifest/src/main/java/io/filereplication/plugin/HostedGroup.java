@@ -206,7 +206,7 @@ final class HostedGroup implements LocalGroup {
         }
         if (kind == Kind.INSIDE) {
             Parts state = table.find(id) == null ? Parts.CLOSED : Parts.OPEN;
-            return new Inspection(ofApplication, null, state, Stored.NOTHING, null, null, false);
+            return new Inspection(ofApplication, ofApplication != null, null, state, Stored.NOTHING, null, null, false);
         }
         earlierRoots = earlierRoots.stream().filter(Files::exists).toList();
         GroupParts parts = table.find(directories.id());
@@ -215,6 +215,7 @@ final class HostedGroup implements LocalGroup {
         Parts state = beside == null ? Parts.CLOSED : equals(beside.hosted) ? beside.state(files) : Parts.OUTDATED;
         Inspection found = new Inspection(
                 ofApplication,
+                ofApplication != null || FileGroupDirectories.hasRun(id, node.properties),
                 own != null || ofApplication == null ? lastLog() : null,
                 state,
                 files == null ? stored() : Stored.LOG,
@@ -357,7 +358,6 @@ final class HostedGroup implements LocalGroup {
         }
         Path root = settings().storageRoot();
         if (kind == Kind.MANAGED && LogWitness.hasPosition(root)) {
-            // The parts stay open if the root cannot be moved, so that the status can say why.
             homes().requireOnlyOwn(root, id, inUse());
             table.reopen(id, () -> {
                 table.closeHosted(id);
@@ -368,7 +368,7 @@ final class HostedGroup implements LocalGroup {
                     failedMove = e;
                     throw e;
                 } finally {
-                    openParts(false);
+                    openParts(false); // also after a failure, so that the status can say why
                 }
             });
         }

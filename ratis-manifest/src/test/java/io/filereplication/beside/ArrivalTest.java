@@ -73,6 +73,7 @@ class ArrivalTest {
         add.accept(N3, ofN3);
         var local = new LocalGroup.Inspection(
                 new Replica(Replica.Phase.CURRENT, ALL, 0, RaftPeerRole.FOLLOWER, false),
+                true,
                 new ApplicationLog(
                         true, ALL, List.of(new ApplicationLog.Configuration(0, ALL.voters(), ALL.all())), true),
                 LocalGroup.Parts.OPEN,
@@ -131,7 +132,7 @@ class ArrivalTest {
         Referral survivor = new Referral(Referral.Source.RECORD, ofSurvivor, true, false, null, null);
         var member = new Replica(Replica.Phase.SETTLED, voters(N1), 9, RaftPeerRole.LEADER, false);
         var local = new LocalGroup.Inspection(
-                member, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.MARKER, null, null, false);
+                member, true, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.MARKER, null, null, false);
         GroupRecord record = waiting.with(Trail.EMPTY.with(ALL.all()));
         Survey survey = new Survey(Map.of(N2, survivor), Map.of(N3, new Survey.Silence("lost", true)));
 

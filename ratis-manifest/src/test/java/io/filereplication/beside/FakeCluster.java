@@ -187,10 +187,10 @@ final class FakeCluster {
     }
 
     private void checkFilesOf(FakeServer server) {
-        FakeRaft.Member own = server.application();
-        boolean isMember = own != null
-                && layout.all().contains(server.peer)
-                && own.members().all().contains(server.peer);
+        // A former member that has restarted with its directory may have the application's group of an earlier time.
+        boolean isMember = server.application() != null
+                && (layout.all().contains(server.peer) || server.applicationLog.last == null)
+                && !isDeleted;
         // A log that was being started when the group was added is closed by the next step.
         if (isMember
                 && server.stored.ownsFiles()

@@ -215,6 +215,7 @@ final class FakeServer {
                     ? null
                     : new Inspection(
                             own == null ? null : own.replica(),
+                            applicationLog != null,
                             lastLog(),
                             opened == null ? Parts.CLOSED : opened == this ? Parts.OPEN : Parts.OUTDATED,
                             filesLog != null ? Stored.LOG : onDisk,
@@ -335,6 +336,7 @@ final class FakeServer {
         public void deleteRecord() {
             mayBeKilled();
             stored = GroupRecord.NONE;
+            hasSeenRemoval = false;
         }
 
         @Override

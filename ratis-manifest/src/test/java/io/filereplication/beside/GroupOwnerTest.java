@@ -53,7 +53,7 @@ class GroupOwnerTest {
                 case "load" -> record;
                 case "inspect" ->
                     new LocalGroup.Inspection(
-                            application, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.LOG, files, null, false);
+                            application, true, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.LOG, files, null, false);
                 case "request" -> throw new IOException("no reply");
                 default -> null;
             };

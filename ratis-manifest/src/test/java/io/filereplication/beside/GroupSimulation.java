@@ -87,7 +87,9 @@ final class GroupSimulation {
             }
         } else if (dice < 38 && !others.isEmpty()) {
             join(oneOf(others), random.nextBoolean());
-        } else if (dice < 48 && cluster.layout.all().size() > 1) {
+        } else if (dice < 42 && !others.isEmpty()) {
+            abortJoin(oneOf(others));
+        } else if (dice < 50 && cluster.layout.all().size() > 1) {
             leave(cluster.server(oneOf(voters.size() > 1 ? cluster.layout.all() : cluster.layout.listeners())));
         } else if (dice < 56) {
             awaitPut();
@@ -182,7 +184,20 @@ final class GroupSimulation {
         GroupMembers next = cluster.layout.without(server.peer.getId());
         configure(next);
         cluster.layout = next;
-        remove(server, false);
+        remove(server, random.nextInt(6) == 0);
+    }
+
+    /** Adds the group to a server that never becomes a member. */
+    private void abortJoin(FakeServer server) {
+        cluster.trace("program", "adds the group to " + server + ", and removes it again");
+        deleteDirectory(server);
+        add(server, NOBODY);
+        cluster.time.pass(Duration.ofMillis(random.nextInt(500)));
+        remove(server, random.nextBoolean());
+        if (random.nextBoolean()) {
+            server.stop();
+            server.start();
+        }
     }
 
     private void delete(boolean keepsDirectories) {
@@ -252,7 +267,7 @@ final class GroupSimulation {
         }
         cluster.trace("program", "calls deleteFiles on " + server);
         CompletableFuture<Boolean> deleted = server.owner
-                .delete(server.new Group(false), isForced)
+                .delete(server.new Group(false), isForced, () -> true)
                 .handle((reason, killed) -> killed == null && reason.isEmpty());
         deletions.add(deleted);
         return deleted;
@@ -302,6 +317,13 @@ final class GroupSimulation {
         }
     }
 
+    /** Ratis starts each group whose directory it finds, so the program removes the unwanted ones again. */
+    private void removeRestartedGroups() {
+        servers(server -> !cluster.layout.all().contains(server.peer)).stream()
+                .filter(server -> server.application() != null || (server.owner != null && !server.isReady()))
+                .forEach(server -> remove(server, true));
+    }
+
     private void configure(GroupMembers next) {
         await("Rule 1: the group has the members " + next, () -> {
             for (FakeRaft.Member leader : cluster.application.members.values()) {
@@ -331,6 +353,7 @@ final class GroupSimulation {
         FakeServer writer = cluster.server(oneOf(cluster.layout.all()));
         long start = cluster.time.millis();
         await("Rule 2: " + writer + " accepts a put", () -> {
+            removeRestartedGroups();
             // The manual has this step for a group that has moved before it had files, and cannot prove that.
             boolean isUnproven = cluster.allowed.isEmpty() && (hasSnapshot || hasLostServer());
             GroupOwner voter = cluster.server(cluster.layout.voters().get(0)).owner;
@@ -347,10 +370,7 @@ final class GroupSimulation {
         cluster.trace("program", "checks");
         cluster.hasFaults = false;
         cluster.servers.forEach(FakeServer::start);
-        if (cluster.isDeleted) {
-            servers(server -> server.application() != null || !server.isReady())
-                    .forEach(server -> remove(server, true));
-        }
+        removeRestartedGroups();
         if (cluster.hasEarlierRelease()) {
             cluster.time.pass(Duration.ofSeconds(10)); // That release can split a group, so only rule 5 holds.
         } else {
