@@ -193,28 +193,27 @@ final class Arrival {
                 : join(reply -> false);
     }
 
-    /**
-     * A snapshot hides if this server was a member before. If the file group lists it, its log may have needed votes.
-     */
+    /** A file group without a history has no witness. But if it lists this server, the record is about this group. */
     private Step checkBootstrap() {
+        Step continues = new Step.Store(record.with(record.origin().checked()));
+        if (bootstrapsOf(fellows.stream().filter(Referral::runsApplication))
+                .anyMatch(initial -> Trail.ids(initial.voters()).contains(self))) {
+            return continues;
+        }
+        if (!isMember() || !record.mayBeBootstrapping() || !firstVoters().isEmpty()) {
+            return waitFor(untilMember());
+        }
+        // A snapshot hides if this server was a member before, and its log may have votes that the group needs.
         List<Referral.View> files = fellows.stream()
                 .filter(reply -> reply.record().ownsFiles())
                 .flatMap(reply -> Stream.ofNullable(reply.files()))
                 .filter(view -> !view.members().voters().isEmpty())
                 .toList();
-        boolean isOpenQuestion =
-                isMember() && record.mayBeBootstrapping() && firstVoters().isEmpty();
-        if (!isOpenQuestion || (files.isEmpty() && !fellows.silent().isEmpty())) {
-            return waitFor(
-                    isOpenQuestion
-                            ? "for a reply of "
-                                    + Survey.names(List.copyOf(fellows.silent().keySet()))
-                            : untilMember());
+        if (files.isEmpty() && !fellows.silent().isEmpty()) {
+            return waitFor("for a reply of "
+                    + Survey.names(List.copyOf(fellows.silent().keySet())));
         }
-        return new Step.Store(
-                files.stream().anyMatch(view -> view.needs(self))
-                        ? record.with(record.origin().checked())
-                        : record.ofEarlierGroup());
+        return files.stream().anyMatch(view -> view.needs(self)) ? continues : new Step.Store(record.ofEarlierGroup());
     }
 
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
