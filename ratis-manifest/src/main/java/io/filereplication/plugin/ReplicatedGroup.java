@@ -280,7 +280,7 @@ public final class ReplicatedGroup {
 
     /**
      * Adds the sentence of {@code source}, while it has one, to the problems in this node's status. Any thread calls
-     * the source, which must not block or throw.
+     * the source, which must not block. If the source throws, the status has that failure as a problem.
      */
     public void addProblemSource(Supplier<Optional<String>> source) {
         addProblemSource(Problem.Code.UNKNOWN, source);
@@ -293,8 +293,17 @@ public final class ReplicatedGroup {
     public void addProblemSource(Problem.Code code, Supplier<Optional<String>> source) {
         Objects.requireNonNull(code, "code");
         Objects.requireNonNull(source, "source");
-        Supplier<Optional<Problem>> coded = () -> source.get().map(code::problem);
+        Supplier<Optional<Problem>> coded = () -> problemOf(code, source);
         adjust(coded, each -> each.status.addProblemSource(coded));
+    }
+
+    private static Optional<Problem> problemOf(Problem.Code code, Supplier<Optional<String>> source) {
+        try {
+            return source.get().map(code::problem);
+        } catch (RuntimeException | Error e) { // a failure of the application must not make the node need a restart
+            return Optional.of(Problem.Code.UNKNOWN.problem("A problem source of the application has failed with " + e
+                    + ": fix the source that the program passes to addProblemSource"));
+        }
     }
 
     /** The status of this node and of the other members, each as reported by the member itself. */

@@ -20,6 +20,7 @@ import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -245,6 +246,29 @@ class HostEndsTest {
             assertThat(problem.needsRestart()).isTrue();
             assertThat(problem.details().code()).isEqualTo(Problem.Code.WORKER_STOPPED);
             assertThat(problem.sentence()).contains("Java heap space");
+        }
+    }
+
+    @Test
+    void aFailingProblemSourceIsAProblemThatNeedsNoRestart() throws Exception {
+        try (FileReplicationNode node = node(member).build()) {
+            node.start();
+            node.files().put(FILE, source(), NONE);
+            node.group().addProblemSource(() -> {
+                throw new NoClassDefFoundError("of the application");
+            });
+
+            // Our workers read the status too, for example while they add a member.
+            Scheduler worker = node.group().parts().context.newScheduler("test", 1);
+            CompletableFuture<List<Problem>> problems = new CompletableFuture<>();
+            worker.execute(() -> problems.complete(node.group().members().here().problemDetails()));
+            worker.execute(() -> problems.complete(List.of()));
+
+            assertThat(problems).succeedsWithin(BOUND);
+            assertThat(node.group().raftProblem()).isEmpty();
+            assertThat(problems.join())
+                    .extracting(Problem::sentence)
+                    .anyMatch(sentence -> sentence.contains("NoClassDefFoundError: of the application"));
         }
     }
 
