@@ -31,7 +31,8 @@ import org.jspecify.annotations.Nullable;
  *   <li><b>The call ends.</b> A call with a timeout keeps trying for that long, and no longer. A future without one
  *       completes when the node closes, at the latest.
  *   <li><b>A call that can never succeed fails at once,</b> and names the cause: this node is closed, is drained, has
- *       learned that it is not a member or has lost its log, and does not join by itself, or has removed the group.
+ *       learned that it is not a member or has lost its log, and does not join by itself, cannot write its log, needs a
+ *       newer build, or has removed the group.
  *   <li><b>A write that was never sent says that it had no effect,</b> with {@link ChangeRefusedException} or
  *       {@link TooFewCopiesException}. It fails with {@link OutcomeUnknownException} only if the log may have the
  *       change. If the node closes before it knows more, {@link OutcomeUnknownException#later} fails, and says how to

@@ -106,6 +106,11 @@ public final class TrashRequests {
         return Objects.toString(node.manifest().history(), "");
     }
 
+    /** Returns false if this node would wait in vain for a log entry, such as the end of the round. */
+    private boolean followsLog() {
+        return node.writer().refusal().isEmpty();
+    }
+
     private Deadline after(Duration time) {
         return new Deadline(worker, time);
     }
@@ -358,7 +363,7 @@ public final class TrashRequests {
             if (!isAwaited()) {
                 return incomplete("the requests have reached it too late");
             }
-            Emptied emptied = store.emptyTrash(path, TIMEOUT);
+            Emptied emptied = store.emptyTrash(path, followsLog() ? TIMEOUT : Duration.ZERO);
             log.info(
                     LOG,
                     "emptied {} on request: {} files, {} bytes",
@@ -389,7 +394,7 @@ public final class TrashRequests {
         private boolean awaitIndex() throws InterruptedException {
             long applied = node.manifest().appliedIndex();
             Deadline stalled = after(TIMEOUT);
-            while (applied < request.getIndex() && !stalled.isOver() && isAwaited()) {
+            while (applied < request.getIndex() && !stalled.isOver() && isAwaited() && followsLog()) {
                 worker.sleep(POLL);
                 long now = node.manifest().appliedIndex();
                 stalled = now == applied ? stalled : after(TIMEOUT);

@@ -1,5 +1,7 @@
 package io.filereplication.manifest;
 
+import io.filereplication.Internal;
+import io.filereplication.Problem;
 import java.util.Objects;
 
 /**
@@ -14,5 +16,14 @@ import java.util.Objects;
 public record StoppedBefore(long index, int neededFormat, String sentence) {
     public StoppedBefore {
         Objects.requireNonNull(sentence, "sentence");
+    }
+
+    /** This reason as a problem of the node. */
+    @Internal
+    public Problem problem() {
+        return Problem.Code.BUILD_TOO_OLD
+                .problem("This node stopped before log entry " + index + ": " + sentence)
+                .with("index", index)
+                .with("format", neededFormat);
     }
 }

@@ -9,6 +9,7 @@ import io.filereplication.ids.RaftIds;
 import io.filereplication.log.Reasons;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
+import io.filereplication.manifest.StoppedBefore;
 import io.filereplication.membership.Enrollment;
 import io.filereplication.membership.Joining;
 import io.filereplication.membership.LogIdentity;
@@ -126,7 +127,7 @@ final class GroupRaft {
                 writerSettings(node));
         barrier = context.own(new ReadBarrier(
                 // An application's own state machine may change its state after it has advanced the manifest.
-                settings.manifest() == null ? this::termReport : () -> null,
+                settings.manifest() == null ? this::termReportForReads : () -> null,
                 histories().transport(() -> ofThisHistory(members.peers(RaftPeerRole.FOLLOWER))),
                 manifest::appliedIndex,
                 writer::awaitCurrent,
@@ -198,10 +199,14 @@ final class GroupRaft {
         return isSilent ? null : context.leader();
     }
 
-    /** The reason why this node gets no more log entries until somebody adds or restarts it. */
+    /** The reason why this node applies no more log entries until somebody adds, restarts or upgrades it. */
     Optional<Problem> standstill() {
+        StoppedBefore stopped = manifest.stopped();
+        if (stopped != null) {
+            return Optional.of(stopped.problem());
+        }
         return ratis.problem().map(RaftHealth.Problem::details).filter(problem -> switch (problem.code()) {
-            case FILE_GROUP_REMOVED -> true;
+            case FILE_GROUP_REMOVED, LOG_UNWRITABLE -> true;
             case REMOVED -> participation.wasOpened() && !isReturning(); // the plugin gets a group before the server
             case RAFT_STOPPED -> context.opened() != null && context.running() == null; // and not still starting
             default -> problem.equals(participation.standing().problem()); // the group has rejected this node
@@ -249,6 +254,11 @@ final class GroupRaft {
         RaftServer.Division division = context.division();
         UUID history = manifest.history();
         return isVoting() && division != null && history != null ? TermReport.of(division, history) : null;
+    }
+
+    /** Returns null while the writer rejects calls, so that {@code awaitCurrent} fails at once with the same cause. */
+    private @Nullable TermReport termReportForReads() {
+        return writer.refusal().isPresent() ? null : termReport();
     }
 
     /** Returns true if this process is current and may vote. Takes no lock of Ratis. */

@@ -182,10 +182,7 @@ public record LocalStatus(
         List<Problem> problems = new ArrayList<>();
         StoppedBefore stopped = manifest.stopped();
         if (stopped != null) {
-            problems.add(Code.BUILD_TOO_OLD
-                    .problem("This node stopped before log entry " + stopped.index() + ": " + stopped.sentence())
-                    .with("index", stopped.index())
-                    .with("format", stopped.neededFormat()));
+            problems.add(stopped.problem());
         }
         health.diskProblem().map(RaftHealth.Problem::details).ifPresent(problems::add);
         problems.addAll(otherProblems.get());

@@ -22,6 +22,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
@@ -128,6 +129,31 @@ final class TrashRequestsTest {
 
         assertThat(reply.getOutcome()).isEqualTo("INCOMPLETE");
         assertThat(reply.getReason()).contains("lags");
+    }
+
+    @Test
+    void aMemberThatGetsNoMoreEntriesDoesNotWaitForTheDelete() {
+        node.log.isBehind = true;
+        delete();
+
+        assertThat(completeWithoutLog().getReason()).contains("lags");
+    }
+
+    @Test
+    void aMemberThatGetsNoMoreEntriesDoesNotWaitForTheEndOfTheRound() {
+        delete();
+        node.log.isBehind = true;
+
+        assertThat(completeWithoutLog().getRemainingFiles()).isOne();
+    }
+
+    private EmptiedProto completeWithoutLog() {
+        node.files.rejectWhile(() -> Optional.of(Problem.Code.LOG_UNWRITABLE.problem("The disk is full")));
+        node.time.runReady();
+        AtomicBoolean hasWaited = new AtomicBoolean();
+        EmptiedProto reply = complete(request(0), () -> hasWaited.set(true));
+        assertThat(hasWaited).isFalse();
+        return reply;
     }
 
     @Test

@@ -118,6 +118,8 @@ class CallTableTest {
         WRONG_ROLE(Outlook.HOPELESS, "as a listener|not a member|needs 2 copies", Needs.DISK),
         /** A newer process with this node's id has written to the log. */
         REPLACED(Outlook.HOPELESS, "newer process", Needs.DISK),
+        BUILD_TOO_OLD(Outlook.HOPELESS, "with a newer build", Needs.FILE),
+        LOG_UNWRITABLE(Outlook.HOPELESS, "Raft log cannot be written", Needs.FILE),
         /** The remaining group is also too small for {@code awaitCopies}. */
         REMOVED(Outlook.HOPELESS, "not a member|removed|needs 2 copies", Needs.FILE),
         GROUP_REMOVED(Outlook.HOPELESS, "closed|removed|not a member|needs 2 copies", null),
@@ -393,6 +395,30 @@ class CallTableTest {
             retry(() -> other.raft.client.log(other.context::leader, () -> null).propose(opening));
             awaitRefusal();
         });
+    }
+
+    /** Both members have this build, so only the manifest of n1 gets the entry that enables the next format. */
+    @Test
+    @Tag("slow")
+    void buildTooOld() throws Exception {
+        startGroup(State.BUILD_TOO_OLD);
+        ByteString newer = LogEntries.changes(RaftIds.nodeId(second.peer()), 1, 1, List.of(), 0, LogEntries.FORMAT + 1);
+        callAround(() -> {
+            var unused = subject.group().parts().manifest.apply(Long.MAX_VALUE, newer);
+            awaitRefusal();
+        });
+        checkEffects(n2.files(id));
+    }
+
+    @Test
+    @Tag("slow")
+    void logUnwritable() throws Exception {
+        startGroup(State.LOG_UNWRITABLE);
+        callAround(() -> {
+            subject.group().logFailed(new IOException("No space left on device"));
+            awaitRefusal();
+        });
+        checkEffects(n2.files(id));
     }
 
     /** In the columns, it depends on chance if a log entry is in flight when the state begins. */
