@@ -37,7 +37,7 @@ final class Departure {
             // A log that was set aside stays there until the survey shows that it is needed.
             return facts.local().files() == null ? Optional.of(new Step.Wait(Step.Pace.URGENTLY)) : Optional.empty();
         }
-        Optional<Step> news = isOpen && facts.local().files() == null ? Arrival.identify(facts) : Optional.empty();
+        Optional<Step> news = isOpen && facts.local().files() == null ? GroupArrival.identify(facts) : Optional.empty();
         if (news.isPresent()) {
             return news;
         }

@@ -20,7 +20,7 @@ final class NextStep {
         if (!updated.equals(facts.record())) {
             return new Step.Store(updated);
         }
-        if (Arrival.hasAbandonedBootstrap(facts)) {
+        if (GroupArrival.hasAbandonedBootstrap(facts)) {
             return new Step.Store(updated.withoutFiles());
         }
         if (facts.isLeaving()) {
@@ -35,7 +35,7 @@ final class NextStep {
             case REMOVING -> new Step.Wait(Step.Pace.NEVER, "until the server has removed the file group");
             case BROKEN -> new Step.Wait(Step.Pace.NEVER);
             case OPEN -> {
-                Step step = local.files() == null ? Arrival.next(facts) : whileServing(facts, local.files());
+                Step step = local.files() == null ? GroupArrival.next(facts) : whileServing(facts, local.files());
                 yield step instanceof Step.Wait wait ? Following.next(facts, wait) : step;
             }
         };
@@ -50,7 +50,7 @@ final class NextStep {
         }
         boolean lacksHistory = files.index() < 0 || facts.record().history() == null;
         return lacksHistory && files.phase() != Replica.Phase.STARTING
-                ? Arrival.beforeFirstCommit(facts, files)
+                ? GroupArrival.beforeFirstCommit(facts, files)
                 : new Step.Wait(paceOf(facts, files));
     }
 

@@ -4,7 +4,7 @@
  *
  * <p>{@code GroupOwner} runs all groups of a server. For each one, it gathers the {@code Facts}, gets the next
  * {@code Step} from the pure function {@code NextStep}, and lets a worker take that step through {@code LocalGroup}.
- * The rules are in {@code Arrival}, {@code Following} and {@code Departure}. docs/internals/flow.md has a diagram.
+ * The rules are in {@code GroupArrival}, {@code Following} and {@code Departure}. docs/internals/flow.md has a diagram.
  *
  * <p>An application can move or delete its group faster than the files follow, and can use its id again. Each server
  * therefore stores a {@code GroupRecord} with the history of its files and the members that it has seen, and sends that

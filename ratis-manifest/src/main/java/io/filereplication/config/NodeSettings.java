@@ -152,12 +152,13 @@ public record NodeSettings(
     public static void requireNoEndpoints(Map<String, String> values) {
         for (String key : values.keySet()) {
             if (key.equals(NodeKeys.HTTP)) {
-                throw new SettingException(key + " is only for 'fr node', because the library has no HTTP server:"
-                        + " leave it out, and serve raftProblem(), fullyCaughtUp() and prometheusMetrics() yourself");
+                throw new SettingException(
+                        key + " is only for a stand-alone node, because the library has no HTTP server:"
+                                + " leave it out, and serve raftProblem(), fullyCaughtUp() and prometheusMetrics() yourself");
             }
             if (key.startsWith(NodeKeys.S3) && NodeKeys.KNOWN.contains(key)) {
                 throw new SettingException(
-                        key + " is only for 'fr node', because an embedded node opens no S3 endpoint:"
+                        key + " is only for a stand-alone node, because an embedded node opens no S3 endpoint:"
                                 + " leave it out, and start one with S3Endpoint.newBuilder(node.files(), address, keys)");
             }
         }

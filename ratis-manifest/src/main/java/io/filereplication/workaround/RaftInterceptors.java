@@ -86,12 +86,14 @@ public final class RaftInterceptors implements GrpcServices.Customizer {
     }
 
     private final class OwnCalls implements ServerInterceptor {
+        private final List<ServerInterceptor> chain = interceptors;
+
         @Override
         public <Q, R> ServerCall.Listener<Q> interceptCall(
                 ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> ratis) {
             ServerCallHandler<Q, R> handler = ratis;
             if (!isForAnotherServer(call)) {
-                for (ServerInterceptor interceptor : interceptors) {
+                for (ServerInterceptor interceptor : chain) {
                     ServerCallHandler<Q, R> inner = handler;
                     handler = (passed, metadata) -> interceptor.interceptCall(passed, metadata, inner);
                 }

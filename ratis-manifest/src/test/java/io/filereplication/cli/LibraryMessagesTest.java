@@ -66,6 +66,8 @@ class LibraryMessagesTest {
                     .filter(file -> file.toString().endsWith(".java"))
                     .filter(file ->
                             !file.startsWith(MANIFEST.resolve("cli")) && !file.startsWith(MANIFEST.resolve("node")))
+                    // These two describe the keys of fr node, and translate its options into those keys.
+                    .filter(file -> !file.endsWith("config/NodeKeys.java") && !file.endsWith("plugin/NodeServer.java"))
                     .toList();
         }
         List<String> found = new ArrayList<>();

@@ -44,9 +44,11 @@ class HostChangesTest {
                     .customize(neverStarted, EnumSet.allOf(GrpcServices.Type.class));
         }
 
-        // gRPC's builder has no getter for its interceptors.
+        // gRPC's builder has no getter for its interceptors. The only one passes each call through all of ours.
         assertThat(neverStarted)
                 .extracting("serverImplBuilder.interceptors", LIST)
+                .singleElement()
+                .extracting("chain", LIST)
                 .extracting(interceptor -> interceptor.getClass().getSimpleName())
                 .isNotEmpty()
                 .hasSameElementsAs(documented);

@@ -29,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A log of another history is moved away, and never deleted.
  */
-final class Arrival {
+final class GroupArrival {
     private static final String CALL_ADD = "Unless the files follow that group, call changeMembers().add there";
     /** After a recovery, members without a log may still expect the former history. */
     private static final Comparator<Referral> BY_AUTHORITY = Comparator.comparing(
@@ -44,7 +44,7 @@ final class Arrival {
     private final GroupMembers members;
     private final Survey fellows;
 
-    private Arrival(Facts facts) {
+    private GroupArrival(Facts facts) {
         this.facts = facts;
         this.self = facts.self();
         this.record = facts.record();
@@ -64,7 +64,7 @@ final class Arrival {
             return new Step.Start(List.of(), false);
         }
         if (facts.survey() != null) {
-            Arrival arrival = new Arrival(facts);
+            GroupArrival arrival = new GroupArrival(facts);
             return arrival.identify().orElseGet(arrival::withoutNews);
         }
         return new Step.Wait(Step.Pace.URGENTLY);
@@ -81,12 +81,12 @@ final class Arrival {
     /** The step that gives a server without a log of its group the history that other servers know. Needs a survey. */
     static Optional<Step> identify(Facts facts) {
         boolean isKnown = facts.record().ownsFiles() && facts.local().stored() == LocalGroup.Stored.LOG;
-        return isKnown ? Optional.empty() : new Arrival(facts).identify();
+        return isKnown ? Optional.empty() : new GroupArrival(facts).identify();
     }
 
     /** The step of a server that serves the file group, but has no committed entry yet. */
     static Step beforeFirstCommit(Facts facts, Replica files) {
-        Optional<Step> news = facts.survey() == null ? Optional.empty() : new Arrival(facts).identify();
+        Optional<Step> news = facts.survey() == null ? Optional.empty() : new GroupArrival(facts).identify();
         if (news.isPresent()) {
             return news.get();
         }
@@ -288,7 +288,7 @@ final class Arrival {
 
     private Step withoutHistory() {
         boolean hasSeenFiles = record.ownsFiles() && facts.local().stored() == LocalGroup.Stored.MARKER;
-        if (hasSeenFiles || fellows.stream().anyMatch(Arrival::hasUnnamedFiles)) {
+        if (hasSeenFiles || fellows.stream().anyMatch(GroupArrival::hasUnnamedFiles)) {
             return joinUnnamed();
         }
         if (!isMember()) {
@@ -305,7 +305,7 @@ final class Arrival {
         if (isInvited && !isFounder() && facts.local().stored() == LocalGroup.Stored.NOTHING) {
             return awaitAddition();
         }
-        return obstacleAtVoters().map(Arrival::waitFor).orElseGet(this::bootstrap);
+        return obstacleAtVoters().map(GroupArrival::waitFor).orElseGet(this::bootstrap);
     }
 
     /** A member names the history only after the first entries, and a damaged one never does. */
@@ -319,7 +319,7 @@ final class Arrival {
     private Step joinUnnamed() {
         return facts.local().stored() == LocalGroup.Stored.LOG
                 ? waitFor("until a member names their history")
-                : join(Arrival::hasUnnamedFiles);
+                : join(GroupArrival::hasUnnamedFiles);
     }
 
     private static Stream<GroupMembers> bootstrapsOf(Stream<Referral> replies) {
@@ -382,7 +382,7 @@ final class Arrival {
         }
         return isOnlyLog()
                 ? confirm(record.history())
-                : obstacleAtFormerMembers().map(Arrival::waitFor).orElseGet(() -> start(members.all(), false));
+                : obstacleAtFormerMembers().map(GroupArrival::waitFor).orElseGet(() -> start(members.all(), false));
     }
 
     /**
@@ -407,7 +407,7 @@ final class Arrival {
         if (isFounder()) {
             return Optional.empty();
         }
-        Optional<RaftPeer> beginning = fellows.servers(Arrival::isAboutToBootstrap).stream()
+        Optional<RaftPeer> beginning = fellows.servers(GroupArrival::isAboutToBootstrap).stream()
                 .findFirst()
                 .or(() -> record.origin().hasJoined() ? founderAmongVoters() : Optional.empty());
         if (beginning.isPresent()) {

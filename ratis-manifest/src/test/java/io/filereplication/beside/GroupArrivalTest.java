@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The members with which n1 starts the file group. {@code ExistingProgramIT} has real servers. */
-class ArrivalTest {
+class GroupArrivalTest {
     private static final RaftPeer N1 = RaftPeer.newBuilder().setId("n1").build();
     private static final RaftPeer N2 = RaftPeer.newBuilder().setId("n2").build();
     private static final RaftPeer N3 = RaftPeer.newBuilder().setId("n3").build();
