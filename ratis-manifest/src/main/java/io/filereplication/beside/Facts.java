@@ -98,7 +98,7 @@ record Facts(
         ApplicationLog log = local.log();
         if (log == null
                 || local.application() == null
-                || local.stored() == LocalGroup.Stored.LOG && record.ownsFiles()) {
+                || (local.stored() == LocalGroup.Stored.LOG && record.ownsFiles())) {
             return List.of();
         }
         return Stream.concat(log.fellowsOf(self, -1).stream(), log.firstVoters().stream())

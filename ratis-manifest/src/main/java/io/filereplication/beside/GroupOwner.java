@@ -4,8 +4,6 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.SerialExecutor;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -35,8 +33,9 @@ public final class GroupOwner implements AutoCloseable {
     /** Only the owner changes this map. A group that rests is not in it. */
     private final Map<RaftGroupId, OwnedGroup> groups = new ConcurrentHashMap<>();
 
-    private final Set<CompletableFuture<?>> unanswered =
-            Collections.synchronizedSet(Collections.newSetFromMap(new IdentityHashMap<>()));
+    /** Each element fails the result of one request that is still open. */
+    private final Set<Runnable> unanswered = ConcurrentHashMap.newKeySet();
+
     private volatile boolean isClosed;
 
     /** Closes {@code workers} in the end. They must not limit the number of parallel tasks much. */
@@ -148,10 +147,11 @@ public final class GroupOwner implements AutoCloseable {
     /** The result fails with an {@link IllegalStateException} if this owner is closed first. */
     private <T> CompletableFuture<T> send(LocalGroup target, Function<OwnedGroup, CompletableFuture<T>> event) {
         CompletableFuture<T> result = new CompletableFuture<>();
-        unanswered.add(result);
+        Runnable fail = () -> result.completeExceptionally(new IllegalStateException("The plugin is closed"));
+        unanswered.add(fail);
         owner.execute(() -> {
             var unused = event.apply(groupOf(target)).whenComplete((value, failure) -> {
-                unanswered.remove(result);
+                unanswered.remove(fail);
                 if (failure == null) {
                     result.complete(value);
                 } else {
@@ -172,9 +172,9 @@ public final class GroupOwner implements AutoCloseable {
     }
 
     private void failUnanswered() {
-        for (CompletableFuture<?> result : unanswered.toArray(new CompletableFuture<?>[0])) {
-            unanswered.remove(result);
-            result.completeExceptionally(new IllegalStateException("The plugin is closed"));
+        for (Runnable fail : List.copyOf(unanswered)) {
+            unanswered.remove(fail);
+            fail.run();
         }
     }
 

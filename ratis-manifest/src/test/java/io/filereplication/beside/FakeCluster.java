@@ -5,6 +5,8 @@ import io.filereplication.membership.GroupMembers;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
@@ -214,7 +216,21 @@ final class FakeCluster {
             hasLostFiles = true;
         } else if (!copiesElsewhere(server)) {
             fail("Rule 5: " + server + " deletes a file that no other member has held");
+        } else if (isVoterOfLivingFiles(server)) {
+            fail("Rule 5: " + server + " deletes files whose group still counts on its copy");
         }
+    }
+
+    private boolean isVoterOfLivingFiles(FakeServer server) {
+        FakeRaft.Log own = server.filesLog;
+        return own != null
+                && !Collections.disjoint(own.files(), acknowledged)
+                && servers.stream()
+                        .filter(each -> each.filesLog != null && own.history().equals(each.filesLog.history()))
+                        .map(each -> each.filesLog.committed)
+                        .max(Comparator.comparingLong(entry -> entry.index))
+                        .filter(newest -> newest.members.now().voters().contains(server.peer))
+                        .isPresent();
     }
 
     private boolean copiesElsewhere(FakeServer server) {

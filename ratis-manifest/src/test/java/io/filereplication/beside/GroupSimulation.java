@@ -84,6 +84,8 @@ final class GroupSimulation {
             leave(from);
             if (random.nextInt(5) == 0 && servers(any -> true).size() > 3) {
                 close(from);
+            } else if (random.nextInt(4) == 0) {
+                tryToDeleteFiles(from);
             }
         } else if (dice < 38 && !others.isEmpty()) {
             join(oneOf(others), random.nextBoolean());
@@ -271,6 +273,12 @@ final class GroupSimulation {
                 .handle((reason, killed) -> killed == null && reason.isEmpty());
         deletions.add(deleted);
         return deleted;
+    }
+
+    private void tryToDeleteFiles(FakeServer server) {
+        for (int attempt = 0; attempt < 5 && !succeeds(deleteFiles(server, false)); attempt++) {
+            cluster.time.pass(Duration.ofSeconds(1));
+        }
     }
 
     private void deleteAllFiles() {
