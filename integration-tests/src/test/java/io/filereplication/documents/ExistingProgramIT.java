@@ -425,6 +425,7 @@ class ExistingProgramIT {
         String ofFiles = n1.files().id().getUuid().toString();
         stop();
         FileUtils.deleteFully(n2.raft().resolve(ofFiles));
+        FileUtils.deleteFully(n2.raft().resolve(ofFiles + ".members"));
         FileUtils.deleteFully(n2.directory.resolve("files"));
         n1.start(group);
         n3.start(group);
@@ -432,12 +433,11 @@ class ExistingProgramIT {
         n1.close();
 
         n2.start(group);
-        awaitProblem(n2, "a reply of n1");
+        awaitProblem(n2, "for the log of their leader"); // n3 has named the history
 
-        // Now n2 cannot learn of the files, and campaigns.
         setMembers(group(n2, n3), List.of(n2.peer, n3.peer), List.of());
-        await().atMost(TIMEOUT).until(() -> n2.campaignsForFiles());
-        await().during(Duration.ofSeconds(3)).until(() -> n2.files().manifest().appliedIndex() < 0);
+        await().during(Duration.ofSeconds(3))
+                .until(() -> !n2.campaignsForFiles() && n2.files().manifest().appliedIndex() < 0);
     }
 
     /** Releases have always started with the directory of a group that the program has removed. */
