@@ -117,12 +117,19 @@ final class GroupArrival {
         // A member without a log only expects a history, which a recovery on a former member may have replaced.
         Optional<UUID> expected = historyAt(Referral::runsApplication)
                 .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));
-        return expected.filter(history -> historyAt(reply -> reply.hasLog() && history.equals(reply.history()))
-                        .isPresent())
+        return expected.filter(this::hasLogAtFellow)
                 .or(this::historyAtFormerMembers)
                 .or(() -> expected)
                 .filter(found -> !record.ownsFiles() || !found.equals(record.history()))
                 .map(this::confirm);
+    }
+
+    /** A server that has not checked its record yet is no witness of a history, but it keeps the log. */
+    private boolean hasLogAtFellow(UUID history) {
+        return fellows.stream()
+                .filter(reply -> reply.history() != null || reply.runsApplication())
+                .anyMatch(
+                        reply -> reply.hasLog() && history.equals(reply.record().history()));
     }
 
     private Optional<UUID> historyAt(Predicate<Referral> isWitness) {

@@ -78,6 +78,12 @@ class GroupSimulationTest {
         run(Long.getLong("beside.first", 101), Integer.getInteger("beside.seeds", 1_000));
     }
 
+    /** A member without a log returns first, while a former member still offers the history of an earlier group. */
+    @Test
+    void aFormerMemberDoesNotReplaceFilesThatAreReturning() {
+        run(10_509, 1);
+    }
+
     private static void run(long first, int count) {
         for (long seed = first; seed < first + count; seed++) {
             assertThat(violationIn(seed, NextStep::of, true))
