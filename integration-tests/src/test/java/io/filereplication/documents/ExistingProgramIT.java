@@ -436,8 +436,11 @@ class ExistingProgramIT {
         awaitProblem(n2, "for the log of their leader"); // n3 has named the history
 
         setMembers(group(n2, n3), List.of(n2.peer, n3.peer), List.of());
+        // After its election timeout, Ratis makes a server a candidate even if its elections are paused.
+        await().atMost(TIMEOUT).until(() -> n2.campaignsForFiles() && n3.campaignsForFiles());
         await().during(Duration.ofSeconds(3))
-                .until(() -> !n2.campaignsForFiles() && n2.files().manifest().appliedIndex() < 0);
+                .until(() -> n2.files().manifest().appliedIndex() < 0
+                        && n3.files().manifest().appliedIndex() < 0);
     }
 
     /** Releases have always started with the directory of a group that the program has removed. */
