@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the complete node of docs/advanced-embedding.md as a named module, with the options of that page. */
+/** Runs the first program of docs/node.md as a named module, with the options of docs/advanced-embedding.md. */
 @Tag("slow")
 class NamedModuleIT {
     @TempDir
@@ -29,10 +29,13 @@ class NamedModuleIT {
         Files.setPosixFilePermissions(secret, PosixFilePermissions.fromString("rw-------"));
         compile();
 
-        assertThat(run(documentedOptions("java"))).doesNotContain("runs without the control socket");
+        assertThat(run(documentedOptions("java")))
+                .contains("has a socket: true")
+                .doesNotContain("runs without the control socket");
         assertThat(directory.resolve("data/files/metrics")).isNotEmptyDirectory();
 
-        assertThat(run(List.of("--add-reads", "your.module=ALL-UNNAMED"))).contains("--add-modules jdk.net");
+        assertThat(run(List.of("--add-reads", "your.module=ALL-UNNAMED")))
+                .contains("has a socket: false", "--add-modules jdk.net");
     }
 
     private static List<String> documentedOptions(String tool) throws IOException {
@@ -41,11 +44,13 @@ class NamedModuleIT {
     }
 
     private void compile() throws IOException {
+        String report = "System.out.println(\"has a socket: \" + Files.exists(Path.of(\"data/control.socket\")));";
         String program = Documents.blocks(Documents.root().resolve("docs/node.md"), "java")
                 .get(0)
                 .text()
                 .replace(":6101", ":" + FreePorts.next())
-                .replace(":6102", ":" + FreePorts.next());
+                .replace(":6102", ":" + FreePorts.next())
+                .replace("node.start();", "node.start(); " + report);
         Path source = Files.writeString(directory.resolve("FirstNode.java"), "package app;\n" + program);
         Path module = Files.writeString(directory.resolve("module-info.java"), "module your.module {}");
         List<String> arguments = new ArrayList<>(documentedOptions("javac"));
