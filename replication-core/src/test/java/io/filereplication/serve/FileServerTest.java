@@ -79,11 +79,12 @@ class FileServerTest {
         return handshake.complete(serve(handshake.hello()).get(0));
     }
 
-    private List<ResponseMessage> ask(WantedRange... ranges) throws IOException, WireException {
-        return ask(connect(CLIENT), ranges);
+    private List<ResponseMessage> exchange(WantedRange... ranges) throws IOException, WireException {
+        return exchange(connect(CLIENT), ranges);
     }
 
-    private List<ResponseMessage> ask(ClientSession session, WantedRange... ranges) throws IOException, WireException {
+    private List<ResponseMessage> exchange(ClientSession session, WantedRange... ranges)
+            throws IOException, WireException {
         ClientSession.Request request = session.request(List.of(ranges));
         List<ResponseMessage> answer = new ArrayList<>();
         for (ByteBuffer packet : serve(request.message())) {
@@ -97,7 +98,7 @@ class FileServerTest {
     }
 
     @Test
-    void aMemberThatAsksToHoldFilesHearsOfEach() throws Exception {
+    void aHoldRequestGetsAResultForItsFile() throws Exception {
         FileToHold file =
                 new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), Attributes.of(Map.of("k", "v")));
         ClientSession.Request request = connect(CLIENT).hold(List.of(file));
@@ -111,7 +112,7 @@ class FileServerTest {
     }
 
     @Test
-    void aStrangerCannotHaveFilesHeld() throws Exception {
+    void aHoldRequestFromANonMemberIsRejected() throws Exception {
         FileToHold file = new FileToHold(entry.path(), entry.sha256(), entry.sizeBytes(), Attributes.NONE);
         ClientSession.Request request = connect(NodeId.of("stranger")).hold(List.of(file));
         ByteBuffer packet = serve(request.message()).get(0);
@@ -121,8 +122,9 @@ class FileServerTest {
         assertThat(node.held).isEmpty();
     }
 
-    private void assertRefused(RefusalCode code, WantedRange range) throws IOException, WireException {
-        assertThat(ask(range)).containsExactly(new ResponseMessage.Rejected(0, code), new ResponseMessage.Trailer());
+    private void assertRejected(RefusalCode code, WantedRange range) throws IOException, WireException {
+        assertThat(exchange(range))
+                .containsExactly(new ResponseMessage.Rejected(0, code), new ResponseMessage.Trailer());
     }
 
     private WantedRange range(long offset, long length) {
@@ -131,7 +133,7 @@ class FileServerTest {
 
     @Test
     void sendsARangeInChunksWithTheirPrefixDigests() throws Exception {
-        List<ResponseMessage> answer = ask(range(MIB, MIB + 10));
+        List<ResponseMessage> answer = exchange(range(MIB, MIB + 10));
 
         assertThat(answer).hasSize(4);
         assertThat(answer.get(0))
@@ -149,49 +151,50 @@ class FileServerTest {
     @Test
     void acknowledgesAnEmptyFile() throws Exception {
         FileEntry empty = node.hold("empty", 6, new byte[0]);
-        assertThat(ask(WantedRange.of(empty, 0, 0)))
+        assertThat(exchange(WantedRange.of(empty, 0, 0)))
                 .containsExactly(new ResponseMessage.Acknowledged(0, Sha256.OF_EMPTY), new ResponseMessage.Trailer());
     }
 
     @Test
-    void saysWhetherItHoldsAFileWithoutSendingIt() throws Exception {
-        assertThat(ask(range(0, 0)))
+    void anEmptyRangeChecksForAFileWithoutTransferringIt() throws Exception {
+        assertThat(exchange(range(0, 0)))
                 .containsExactly(new ResponseMessage.Acknowledged(0, Sha256.OF_EMPTY), new ResponseMessage.Trailer());
         node.files.remove(entry);
-        assertRefused(RefusalCode.FILE_NOT_HERE, range(0, 0));
+        assertRejected(RefusalCode.FILE_NOT_HERE, range(0, 0));
     }
 
     @Test
-    void refusesOffsetsAndEndsWithoutAPrefixDigest() throws Exception {
-        assertRefused(RefusalCode.BAD_OFFSET, range(1, MIB));
-        assertRefused(RefusalCode.BAD_OFFSET, range(0, 10));
-        assertRefused(RefusalCode.BAD_OFFSET, range(0, 3 * MIB));
-        assertRefused(RefusalCode.BAD_OFFSET, range(-MIB, MIB));
-        assertRefused(RefusalCode.BAD_OFFSET, range(3 * MIB, 0));
-        assertRefused(RefusalCode.BAD_OFFSET, range(Long.MIN_VALUE, MIB));
-        assertThat(ask(range(2 * MIB + 10, 0))).hasSize(2);
+    void rejectsOffsetsAndEndsWithoutAPrefixDigest() throws Exception {
+        assertRejected(RefusalCode.BAD_OFFSET, range(1, MIB));
+        assertRejected(RefusalCode.BAD_OFFSET, range(0, 10));
+        assertRejected(RefusalCode.BAD_OFFSET, range(0, 3 * MIB));
+        assertRejected(RefusalCode.BAD_OFFSET, range(-MIB, MIB));
+        assertRejected(RefusalCode.BAD_OFFSET, range(3 * MIB, 0));
+        assertRejected(RefusalCode.BAD_OFFSET, range(Long.MIN_VALUE, MIB));
+        assertThat(exchange(range(2 * MIB + 10, 0))).hasSize(2);
     }
 
     /** The server compares the request with its copy before it sends. */
     @Test
-    void refusesAnyContentThatItDoesNotHave() throws Exception {
+    void rejectsRequestsForContentThatItDoesNotHave() throws Exception {
         byte[] other = SampleFiles.content(2, content.length);
-        assertRefused(RefusalCode.FILE_NOT_HERE, WantedRange.of(SampleFiles.entry("a/b", 5, SERVER, other), 0, MIB));
-        assertRefused(RefusalCode.FILE_NOT_HERE, WantedRange.of(SampleFiles.entry("none", 5, SERVER, content), 0, MIB));
+        assertRejected(RefusalCode.FILE_NOT_HERE, WantedRange.of(SampleFiles.entry("a/b", 5, SERVER, other), 0, MIB));
+        assertRejected(
+                RefusalCode.FILE_NOT_HERE, WantedRange.of(SampleFiles.entry("none", 5, SERVER, content), 0, MIB));
         WantedRange longer = new WantedRange(entry.path(), entry.sha256(), entry.sizeBytes() + MIB, 0, MIB, false);
-        assertRefused(RefusalCode.FILE_NOT_HERE, longer);
+        assertRejected(RefusalCode.FILE_NOT_HERE, longer);
     }
 
     /** Peers fetch files before their registration, and slow members fetch files that are already replaced. */
     @Test
-    void sendsWhatIsPublishedOrKeptWithoutAskingTheManifest() throws Exception {
+    void sendsPublishedAndKeptFilesThatAreNotInTheManifest() throws Exception {
         byte[] small = SampleFiles.content(5, 100);
         FileEntry published = SampleFiles.entry("published", 6, SERVER, small);
         FileEntry put = SampleFiles.entry("put", 7, SERVER, small);
         try (WatchedStore store =
                 new WatchedStore(new MemoryDisk(), node.manifest, any -> true, scheduler, () -> Instant.EPOCH)) {
             node.serve(store.files());
-            assertRefused(RefusalCode.FILE_NOT_HERE, WantedRange.of(published, 0, 100));
+            assertRejected(RefusalCode.FILE_NOT_HERE, WantedRange.of(published, 0, 100));
             store.has(published, small);
             assertThat(node.manifest.get(published.path())).isNull();
             assertSent(published, small);
@@ -200,34 +203,34 @@ class FileServerTest {
             assertThat(store.read(published.path())).isNull();
             assertSent(published, small);
 
-            assertRefused(RefusalCode.FILE_NOT_HERE, WantedRange.of(put, 0, 100));
+            assertRejected(RefusalCode.FILE_NOT_HERE, WantedRange.of(put, 0, 100));
             try (PendingFile kept = store.put(put.path(), small)) {
                 assertThat(kept.sha256()).isEqualTo(put.sha256());
                 assertSent(put, small);
             }
-            assertRefused(RefusalCode.FILE_NOT_HERE, WantedRange.of(put, 0, 100));
+            assertRejected(RefusalCode.FILE_NOT_HERE, WantedRange.of(put, 0, 100));
         }
     }
 
     private void assertSent(FileEntry file, byte[] bytes) throws IOException, WireException {
-        List<ResponseMessage> answer = ask(WantedRange.of(file, 0, bytes.length));
+        List<ResponseMessage> answer = exchange(WantedRange.of(file, 0, bytes.length));
         assertThat(answer).hasSize(3);
         assertThat(((ResponseMessage.Frame) answer.get(1)).data()).containsExactly(ByteBuffer.wrap(bytes));
     }
 
     @Test
-    void aFileThatMustBeHashedFirstIsBusyAndMovesToTheFront() throws Exception {
+    void anUnverifiedFileIsReportedAsBusyAndQueuedForVerification() throws Exception {
         node.files.doubt(entry);
-        assertRefused(RefusalCode.BUSY, range(0, MIB));
+        assertRejected(RefusalCode.BUSY, range(0, MIB));
         assertThat(node.reverified).containsExactly(entry);
     }
 
     /** Otherwise the client would repeat its request for ever. */
     @Test
-    void aFileThatNobodyWillHashBecauseItIsNotWantedHereIsNotHere() throws Exception {
+    void anUnverifiedFileThatTheFilterExcludesIsReportedAsMissing() throws Exception {
         node.files.doubt(entry);
         node.wants = false;
-        assertRefused(RefusalCode.FILE_NOT_HERE, range(0, MIB));
+        assertRejected(RefusalCode.FILE_NOT_HERE, range(0, MIB));
     }
 
     /** Otherwise members could keep this node's disk busy with reports. */
@@ -235,20 +238,20 @@ class FileServerTest {
     void aCopyIsHashedOnceAMinuteHoweverOftenItIsReportedAsBad() throws Exception {
         ClientSession session = connect(CLIENT);
         for (int i = 0; i < 3; i++) {
-            assertThat(ask(session, WantedRange.badCopy(entry))).hasSize(2);
+            assertThat(exchange(session, WantedRange.badCopy(entry))).hasSize(2);
         }
         assertThat(node.reverified).containsExactly(entry);
 
         scheduler.advance(Duration.ofMinutes(1));
-        ask(session, WantedRange.badCopy(entry));
+        exchange(session, WantedRange.badCopy(entry));
         assertThat(node.reverified).containsExactly(entry, entry);
     }
 
     @Test
-    void aTruncatedFileIsRefusedOnTheWayAndVerified() throws Exception {
+    void aTruncatedFileFailsDuringTheTransferAndIsQueuedForVerification() throws Exception {
         node.files.putRotten(entry, content, SampleFiles.content(1, MIB + 100));
 
-        List<ResponseMessage> answer = ask(range(0, 2 * MIB + 10));
+        List<ResponseMessage> answer = exchange(range(0, 2 * MIB + 10));
 
         assertThat(answer).hasSize(4);
         assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE));
@@ -257,14 +260,14 @@ class FileServerTest {
     }
 
     @Test
-    void aDiskErrorIsRefusedOnTheWay() throws Exception {
+    void aDiskErrorFailsOnlyTheAffectedFile() throws Exception {
         FileEntry next = node.hold("next", 6, SampleFiles.content(4, 100));
         node.files.onRead((path, position) -> {
             if (position == MIB) {
                 throw new StorageException("a bad sector");
             }
         });
-        List<ResponseMessage> answer = ask(range(0, 2 * MIB), WantedRange.of(next, 0, 100));
+        List<ResponseMessage> answer = exchange(range(0, 2 * MIB), WantedRange.of(next, 0, 100));
 
         assertThat(answer.get(2)).isEqualTo(new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE));
         assertThat(answer.get(3)).isInstanceOf(ResponseMessage.Acknowledged.class);
@@ -273,7 +276,7 @@ class FileServerTest {
 
     /** Ratis or the timer for stalled readers can interrupt the thread. The file that it reads is not corrupt. */
     @Test
-    void anInterruptWhileReadingEndsTheAnswerAndBlamesNoFile() throws Exception {
+    void anInterruptedReadEndsTheResponseWithoutMarkingTheFileAsSuspect() throws Exception {
         ClientSession session = connect(CLIENT);
         ByteBuffer request = session.request(List.of(range(0, 2 * MIB))).message();
         node.files.onRead((path, position) -> {
@@ -288,15 +291,16 @@ class FileServerTest {
 
     /** Each request checks the membership. */
     @Test
-    void refusesANodeThatIsNoMemberNow() throws Exception {
+    void checksMembershipOnEveryRequest() throws Exception {
         ClientSession session = connect(CLIENT);
-        assertThat(ask(session, range(0, 0))).hasSize(2);
+        assertThat(exchange(session, range(0, 0))).hasSize(2);
         node.members.remove(CLIENT);
-        assertThat(ask(session, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
+        assertThat(exchange(session, range(0, 0)))
+                .containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         node.members.clear();
-        assertThat(ask(session, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.BUSY));
+        assertThat(exchange(session, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.BUSY));
         node.members.add(CLIENT);
-        assertThat(ask(session, range(0, 0))).hasSize(2);
+        assertThat(exchange(session, range(0, 0))).hasSize(2);
         assertThat(node.server().stats().refusals())
                 .containsEntry(RefusalCode.NOT_MEMBER, 1L)
                 .containsEntry(RefusalCode.BUSY, 1L);
@@ -304,10 +308,11 @@ class FileServerTest {
 
     /** A stranger who knows the secret can claim any name. Only names and sessions of members are kept. */
     @Test
-    void whoIsNoMemberIsCountedButNotByName() throws Exception {
+    void aNonMemberIsCountedOnlyInTheTotals() throws Exception {
         NodeId joining = NodeId.of("n4");
         ClientSession session = connect(joining);
-        assertThat(ask(session, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
+        assertThat(exchange(session, range(0, 0)))
+                .containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         ServeStats before = node.server().stats();
         assertThat(before.requests()).isEqualTo(1);
         assertThat(before.refused()).isEqualTo(1);
@@ -316,14 +321,14 @@ class FileServerTest {
         assertThat(before.unprovenSessions()).isEqualTo(1);
 
         node.members.add(joining);
-        assertThat(ask(session, range(0, 0))).as("in the same session").hasSize(2);
+        assertThat(exchange(session, range(0, 0))).as("in the same session").hasSize(2);
         assertThat(node.server().stats().peers())
                 .containsExactly(Map.entry(joining, new PeerServeStats(0, 1, 1, 1, 0, Map.of())));
         assertThat(node.server().stats().unprovenSessions()).isZero();
     }
 
     @Test
-    void whoeverHasNoProofGetsTheSameEightBytes() throws Exception {
+    void everyUnauthenticatedMessageGetsTheSameEightBytes() throws Exception {
         ClientSession session = connect(CLIENT);
         ByteBuffer request = session.request(List.of(range(0, MIB))).message();
         byte[] forged = new byte[request.remaining()];
@@ -342,11 +347,11 @@ class FileServerTest {
         }
         assertThat(node.server().stats().authFailure()).isEqualTo(messages.size());
         assertThat(node.server().stats().provenSessions()).isEqualTo(1);
-        assertThat(ask(session, range(0, 0))).hasSize(2);
+        assertThat(exchange(session, range(0, 0))).hasSize(2);
     }
 
     @Test
-    void atMostFourUnprovenAnswersAreWrittenAtATime() throws Exception {
+    void atMostFourUnprovenResponsesAreWrittenAtATime() throws Exception {
         int[] depth = {0, 0};
         AnswerChannel[] nested = new AnswerChannel[1];
         nested[0] = message -> {
@@ -363,11 +368,11 @@ class FileServerTest {
 
     /** A stranger who knows the secret and reads nothing blocks few threads, and takes no permit from members. */
     @Test
-    void refusalsOfStrangersBeingWrittenAreFewInAllAndToOneName() throws Exception {
+    void concurrentRejectionsOfNonMembersAreLimitedInTotalAndPerNode() throws Exception {
         ClientSession member = connect(CLIENT);
         List<ClientSession> strangers =
                 List.of(connect(NodeId.of("n7")), connect(NodeId.of("n8")), connect(NodeId.of("n9")));
-        assertThat(ask(member, range(0, MIB))).hasSize(3);
+        assertThat(exchange(member, range(0, MIB))).hasSize(3);
         ServeCapacity.Usage before = node.capacity.usage();
         List<String> written = new ArrayList<>();
         List<ServeCapacity.Usage> fullest = new ArrayList<>();
@@ -375,10 +380,10 @@ class FileServerTest {
 
         jam(strangers, 0, written, () -> {
             fullest.add(node.capacity.usage());
-            within.add(ask(member, range(0, MIB)));
-            within.add(ask(connect(NodeId.of("n3")), range(0, 0)));
+            within.add(exchange(member, range(0, MIB)));
+            within.add(exchange(connect(NodeId.of("n3")), range(0, 0)));
             node.server().pause();
-            within.add(ask(member, range(0, MIB)));
+            within.add(exchange(member, range(0, MIB)));
         });
 
         assertThat(written)
@@ -394,13 +399,13 @@ class FileServerTest {
         assertThat(node.server().stats().refusals())
                 .containsOnly(Map.entry(RefusalCode.NOT_MEMBER, 7L), Map.entry(RefusalCode.BUSY, 1L));
         assertThat(node.capacity.usage()).isEqualTo(before);
-        assertThat(ask(strangers.get(2), range(0, 0)))
+        assertThat(exchange(strangers.get(2), range(0, 0)))
                 .containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
     }
 
     /** All open requests of five workers get their refusal, even if earlier answers are stuck. */
     @Test
-    void aMemberIsToldThatItIsRefusedAsOftenAsItMayHaveRequestsOut() throws Exception {
+    void concurrentRejectionsOfMembersAreLimitedInTotalAndPerPeer() throws Exception {
         ClientSession one = connect(CLIENT);
         ClientSession two = connect(NodeId.of("n3"));
         ClientSession three = connect(NodeId.of("n4"));
@@ -413,11 +418,11 @@ class FileServerTest {
         assertThat(written).filteredOn("1"::equals).hasSize(10);
         assertThat(written).as("refusals to the third member").doesNotContain("2");
         assertThat(node.server().stats().unanswered()).isEqualTo(3);
-        assertThat(ask(three, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.BUSY));
+        assertThat(exchange(three, range(0, 0))).containsExactly(new ResponseMessage.AllRejected(RefusalCode.BUSY));
     }
 
     @Test
-    void thereIsAThreadForWhateverMayBeAnsweredAtOnce() {
+    void thereIsAThreadForEveryPermittedConcurrentResponse() {
         ServeConfig defaults = ServeConfig.defaults();
         assertThat(defaults.maxRefusals()).isEqualTo(24);
         assertThat(defaults.maxRefusalsPerPeer()).isEqualTo(16);
@@ -455,7 +460,7 @@ class FileServerTest {
 
     /** The transfers of each peer and of all peers are limited. Other requests are refused as <em>busy</em>. */
     @Test
-    void admitsSoManyTransfersPerPeerAndInAll() throws Exception {
+    void limitsConcurrentTransfersPerPeer() throws Exception {
         ClientSession one = connect(CLIENT);
         ClientSession two = connect(NodeId.of("n3"));
         List<List<ResponseMessage>> answers = new ArrayList<>();
@@ -464,20 +469,20 @@ class FileServerTest {
             if (depth[0]++ < 4 && position == 0) {
                 try {
                     // Nested in the running transfers: the second and third request of one peer, then two of another.
-                    answers.add(ask(depth[0] <= 2 ? one : two, range(0, 2 * MIB)));
+                    answers.add(exchange(depth[0] <= 2 ? one : two, range(0, 2 * MIB)));
                 } catch (IOException | WireException e) {
                     throw new StorageException("the nested request failed", e);
                 }
             }
         });
-        ask(one, range(0, 2 * MIB));
+        exchange(one, range(0, 2 * MIB));
 
         List<ResponseMessage> busy = List.of(new ResponseMessage.AllRejected(RefusalCode.BUSY));
         assertThat(answers).hasSize(2);
         assertThat(answers.get(0)).as("third transfer of the first peer").isEqualTo(busy);
         assertThat(answers.get(1)).as("second transfer of the first peer").hasSize(4);
         node.files.onRead((path, position) -> {});
-        assertThat(ask(one, range(0, MIB))).hasSize(3);
+        assertThat(exchange(one, range(0, MIB))).hasSize(3);
     }
 
     /** State that a failed answer must not change, except for its buffer. */
@@ -507,15 +512,15 @@ class FileServerTest {
     private void assertOnlyItsBufferIsGone(State before, ClientSession session) throws IOException, WireException {
         assertThat(before.usage().idleBuffers()).isEqualTo(1);
         assertStateIs(before.withIdleBuffers(0));
-        assertThat(ask(session, range(0, 2 * MIB))).hasSize(4);
+        assertThat(exchange(session, range(0, 2 * MIB))).hasSize(4);
         assertStateIs(before);
     }
 
     /** The server gives up a stalled reader, and its thread returns to the pool. */
     @Test
-    void aStalledReaderIsGivenUp() throws Exception {
+    void aStalledReaderTimesOut() throws Exception {
         ClientSession session = connect(CLIENT);
-        assertThat(ask(session, range(0, 2 * MIB))).hasSize(4);
+        assertThat(exchange(session, range(0, 2 * MIB))).hasSize(4);
         State before = state();
         ByteBuffer request = session.request(List.of(range(0, 2 * MIB))).message();
         CountDownLatch stalled = new CountDownLatch(1);
@@ -551,7 +556,7 @@ class FileServerTest {
     }
 
     @Test
-    void aSlowReaderIsGivenUpOnlyIfOneMessageTakesHalfAnHour() throws Exception {
+    void aSlowReaderTimesOutOnlyIfOneMessageTakesHalfAnHour() throws Exception {
         ByteBuffer request = connect(CLIENT).request(List.of(range(0, 2 * MIB))).message();
         CountDownLatch sending = new CountDownLatch(1);
         AnswerChannel slow = new AnswerChannel() {
@@ -584,7 +589,7 @@ class FileServerTest {
     }
 
     @Test
-    void closingEndsAnAnswerBeingSent() throws Exception {
+    void closingAbortsAResponseInProgress() throws Exception {
         ClientSession session = connect(CLIENT);
         ByteBuffer request = session.request(List.of(range(0, 2 * MIB))).message();
         assertThatThrownBy(() ->
@@ -596,9 +601,9 @@ class FileServerTest {
     }
 
     @Test
-    void aBrokenChannelGivesEverythingBack() throws Exception {
+    void aBrokenChannelReleasesTheResourcesOfItsTransfer() throws Exception {
         ClientSession session = connect(CLIENT);
-        assertThat(ask(session, range(0, 2 * MIB))).hasSize(4);
+        assertThat(exchange(session, range(0, 2 * MIB))).hasSize(4);
         State before = state();
         for (int i = 0; i < 3; i++) {
             ByteBuffer request = session.request(List.of(range(0, 2 * MIB))).message();
@@ -625,18 +630,18 @@ class FileServerTest {
         ByteBuffer was = ByteBuffer.allocate(leaving.get(0).remaining());
         was.put(leaving.get(0).duplicate()).flip();
 
-        assertThat(ask(session, range(MIB, MIB))).hasSize(3);
+        assertThat(exchange(session, range(MIB, MIB))).hasSize(3);
 
         assertThat(leaving.get(0)).isEqualTo(was);
     }
 
     @Test
-    void waitsWhileTheDiskIsSlowAndSendsWhatItHas() throws Exception {
+    void sendsBufferedFramesAndWaitMessagesWhileTheDiskIsSlow() throws Exception {
         FileEntry small = node.hold("small", 6, SampleFiles.content(4, 100));
         node.files.onRead((path, position) ->
                 scheduler.advance(path.equals(small.path()) ? Duration.ZERO : Duration.ofMillis(3_500)));
 
-        List<ResponseMessage> answer = ask(WantedRange.of(small, 0, 100), range(0, MIB));
+        List<ResponseMessage> answer = exchange(WantedRange.of(small, 0, 100), range(0, MIB));
 
         assertThat(answer.get(1)).isInstanceOf(ResponseMessage.Frame.class);
         assertThat(answer.subList(3, 5)).containsOnly(new ResponseMessage.Wait());
@@ -645,20 +650,20 @@ class FileServerTest {
     }
 
     @Test
-    void anAnswerIsWatchedFurtherWhenNoWorkerHasRoomOnce() throws Exception {
+    void waitMessagesContinueAfterTheSchedulerRejectsATask() throws Exception {
         node.files.onRead((path, position) -> {
             scheduler.refuseAfter(0);
             scheduler.advance(Duration.ofMillis(3_500));
         });
 
-        List<ResponseMessage> answer = ask(range(0, MIB));
+        List<ResponseMessage> answer = exchange(range(0, MIB));
 
         assertThat(answer.subList(1, 2)).containsOnly(new ResponseMessage.Wait());
         assertThat(answer.get(answer.size() - 1)).isEqualTo(new ResponseMessage.Trailer());
     }
 
     @Test
-    void manySmallFilesLeaveTogether() throws Exception {
+    void manySmallFilesAreSentInOnePacket() throws Exception {
         ClientSession session = connect(CLIENT);
         List<WantedRange> ranges = new ArrayList<>();
         for (int i = 0; i < 256; i++) {
@@ -669,7 +674,7 @@ class FileServerTest {
     }
 
     @Test
-    void limitsOutOfRangeAreNamed() {
+    void aLimitOutOfRangeIsNamedInTheError() {
         assertThatThrownBy(() -> ServeConfig.of(0)).hasMessageContaining("maxTransfers is 0");
         assertThatThrownBy(() -> new ServeConfig(4, 5, 1))
                 .hasMessageContaining("maxTransfersPerPeer is 5, but must be between 1 and 4");

@@ -55,7 +55,7 @@ class ServeCapacityTest {
     }
 
     @Test
-    void bulkLeavesRoomForSmallRequests() throws Exception {
+    void bulkTransfersLeaveCapacityForSmallRequests() throws Exception {
         ClientSession one = connect(node.server(), CLIENT);
         ClientSession two = connect(node.server(), OTHER);
         List<List<ResponseMessage>> within = new ArrayList<>();
@@ -64,9 +64,9 @@ class ServeCapacityTest {
                 one,
                 bulk(),
                 () -> whileServing(node.server(), two, bulk(), () -> {
-                    within.add(ask(node.server(), one, bulk()));
-                    within.add(ask(node.server(), two, WantedRange.of(small, 0, 100)));
-                    within.add(ask(node.server(), one, WantedRange.of(large, 0, MIB)));
+                    within.add(exchange(node.server(), one, bulk()));
+                    within.add(exchange(node.server(), two, WantedRange.of(small, 0, 100)));
+                    within.add(exchange(node.server(), one, WantedRange.of(large, 0, MIB)));
                 }));
 
         assertThat(within.get(0)).isEqualTo(BUSY);
@@ -75,7 +75,7 @@ class ServeCapacityTest {
     }
 
     @Test
-    void onePeerGetsHalfOfWhatIsKeptForSmallRequests() throws Exception {
+    void onePeerGetsHalfOfThePermitsReservedForSmallRequests() throws Exception {
         ClientSession one = connect(node.server(), CLIENT);
         ClientSession two = connect(node.server(), OTHER);
         WantedRange little = WantedRange.of(small, 0, 100);
@@ -85,8 +85,8 @@ class ServeCapacityTest {
                 one,
                 bulk(),
                 () -> whileServing(node.server(), one, little, () -> {
-                    within.add(ask(node.server(), one, little));
-                    within.add(ask(node.server(), two, little));
+                    within.add(exchange(node.server(), one, little));
+                    within.add(exchange(node.server(), two, little));
                 }));
 
         assertThat(within.get(0)).isEqualTo(BUSY);
@@ -95,7 +95,7 @@ class ServeCapacityTest {
 
     /** All groups of a server share the threads of one server. */
     @Test
-    void groupsShareTheirPlaces() throws Exception {
+    void groupsShareTheTransferPermits() throws Exception {
         GroupId otherGroup = GroupId.of("00000000-0000-0000-0000-00000000c3d4");
         Credentials credentials = new Credentials(ServingNode.secrets(), ServingNode.CLUSTER, otherGroup, SERVER);
         try (FileServer second = new FileServer(
@@ -111,10 +111,10 @@ class ServeCapacityTest {
             ClientSession there =
                     connect(second, new Credentials(ServingNode.secrets(), ServingNode.CLUSTER, otherGroup, CLIENT));
             List<List<ResponseMessage>> within = new ArrayList<>();
-            whileServing(node.server(), here, bulk(), () -> within.add(ask(second, there, bulk())));
+            whileServing(node.server(), here, bulk(), () -> within.add(exchange(second, there, bulk())));
 
             assertThat(within).containsExactly(BUSY);
-            assertThat(ask(second, there, bulk())).hasSize(4);
+            assertThat(exchange(second, there, bulk())).hasSize(4);
             assertThat(second.stats().refusals()).containsOnly(Map.entry(RefusalCode.BUSY, 1L));
             assertThat(node.server().stats().refusals()).isEmpty();
             assertThat(second.stats().bytes()).isEqualTo(2 * MIB);
@@ -150,25 +150,26 @@ class ServeCapacityTest {
     }
 
     @Test
-    void whilePausedEveryRequestIsBusyAndTransfersGoOn() throws Exception {
+    void aPausedServerRepliesBusyAndCompletesRunningTransfers() throws Exception {
         ClientSession session = connect(node.server(), CLIENT);
         List<ResponseMessage> begunBefore =
                 whileServing(node.server(), session, bulk(), () -> node.server().pause());
 
         assertThat(begunBefore).hasSize(4);
         assertThat(node.server().stats().paused()).isTrue();
-        assertThat(ask(node.server(), session, WantedRange.of(small, 0, 100))).isEqualTo(BUSY);
-        assertThat(ask(node.server(), connect(node.server(), OTHER), bulk()))
+        assertThat(exchange(node.server(), session, WantedRange.of(small, 0, 100)))
+                .isEqualTo(BUSY);
+        assertThat(exchange(node.server(), connect(node.server(), OTHER), bulk()))
                 .as("a new session can still be opened")
                 .isEqualTo(BUSY);
 
         node.server().resume();
-        assertThat(ask(node.server(), session, bulk())).hasSize(4);
+        assertThat(exchange(node.server(), session, bulk())).hasSize(4);
         assertThat(node.server().stats().paused()).isFalse();
     }
 
     @Test
-    void countsWhatEachPeerGot() throws Exception {
+    void countsRequestsFilesAndBytesPerPeer() throws Exception {
         ClientSession one = connect(node.server(), CLIENT);
         ClientSession two = connect(node.server(), OTHER);
         int[] during = new int[2];
@@ -176,8 +177,8 @@ class ServeCapacityTest {
             during[0] = node.server().stats().peers().get(CLIENT).transfers();
             during[1] = node.server().stats().transfers();
         });
-        ask(node.server(), one, WantedRange.of(small, 0, 100));
-        ask(node.server(), two, WantedRange.of(large, 1, 5));
+        exchange(node.server(), one, WantedRange.of(small, 0, 100));
+        exchange(node.server(), two, WantedRange.of(large, 1, 5));
         node.server().serve(ByteBuffer.allocate(9), message -> {});
 
         ServeStats stats = node.server().stats();
@@ -192,7 +193,7 @@ class ServeCapacityTest {
 
     @Test
     void everyStatisticHasAName() throws Exception {
-        ask(node.server(), connect(node.server(), CLIENT), WantedRange.of(large, 1, 5));
+        exchange(node.server(), connect(node.server(), CLIENT), WantedRange.of(large, 1, 5));
         node.server().serve(ByteBuffer.allocate(9), message -> {});
         node.server().pause();
 
@@ -233,7 +234,7 @@ class ServeCapacityTest {
         return handshake.complete(packets.get(0));
     }
 
-    private static List<ResponseMessage> ask(FileServer server, ClientSession session, WantedRange range)
+    private static List<ResponseMessage> exchange(FileServer server, ClientSession session, WantedRange range)
             throws IOException, WireException {
         return whileServing(server, session, range, () -> {});
     }

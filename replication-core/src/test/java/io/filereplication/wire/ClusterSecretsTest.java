@@ -51,7 +51,7 @@ class ClusterSecretsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"", "a b", "a:b", "ä", "a\n"})
-    void aKeyIdIsPlain(String keyId) {
+    void anInvalidKeyIdIsRejected(String keyId) {
         assertThatThrownBy(() -> ClusterSecrets.of(keyId, new byte[32])).isInstanceOf(IllegalArgumentException.class);
         assertThatThrownBy(() -> ClusterSecrets.of("k".repeat(65), new byte[32]))
                 .isInstanceOf(IllegalArgumentException.class);
@@ -114,7 +114,7 @@ class ClusterSecretsTest {
     @ValueSource(
             strings = {"", "# nothing\n", "k1:!!!secret!!!", "k1:abcd", "k1:00ff\nhidden-words", "short", "k1:%1\nk1:%1"
             })
-    void whatCannotBeReadIsRefusedWithoutBeingQuoted(String text) {
+    void malformedSecretsAreRejectedWithoutBeingQuoted(String text) {
         assertThatThrownBy(() -> ClusterSecrets.ofText(text.replace("%1", HEX), "a test"))
                 .isInstanceOf(IOException.class)
                 .satisfies(e -> assertThat(e.toString() + e.getCause())
@@ -126,7 +126,7 @@ class ClusterSecretsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"rw-------", "r--------", "r--r-----", "rw-rw----"})
-    void aFileThatOthersCannotTouchIsRead(String permissions) throws IOException {
+    void aFileThatOtherUsersCannotAccessIsAccepted(String permissions) throws IOException {
         Path file = file("k1:" + HEX, permissions);
         assertThat(ClusterSecrets.fromFile(file).primary().keyId()).isEqualTo("k1");
         Path link = Files.createSymbolicLink(dir.resolve("link"), file);
@@ -141,7 +141,7 @@ class ClusterSecretsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"rw----r--", "rw-----w-", "rw------x", "r-----r--", "r--r--r--"})
-    void aFileToWhichOthersHaveAnyAccessIsRefused(String permissions) throws IOException {
+    void aFileThatOtherUsersCanAccessIsRejected(String permissions) throws IOException {
         Path file = file("k1:" + HEX, permissions);
         assertThatThrownBy(() -> ClusterSecrets.fromFile(file))
                 .isInstanceOf(IOException.class)
@@ -156,13 +156,13 @@ class ClusterSecretsTest {
     }
 
     @Test
-    void aMissingFileIsRefused() {
+    void aMissingFileIsRejected() {
         assertThatThrownBy(() -> ClusterSecrets.fromFile(dir.resolve("none"))).isInstanceOf(IOException.class);
     }
 
     /** A changed file is read again. An invalid or missing file changes nothing. */
     @Test
-    void aChangedFileIsReadAgainWithinASecond() throws IOException {
+    void aChangedFileIsReloadedWithinASecond() throws IOException {
         AtomicLong now = new AtomicLong();
         Path file = file("k1:" + HEX, "rw-------");
         ClusterSecrets secrets = ClusterSecrets.fromFile(file, now::get);
@@ -187,7 +187,7 @@ class ClusterSecretsTest {
     }
 
     @Test
-    void anInterruptKeepsNoChangeFromBeingRead() throws IOException {
+    void anInterruptDoesNotPreventAReload() throws IOException {
         AtomicLong now = new AtomicLong();
         Path file = file("k1:" + HEX, "rw-------");
         ClusterSecrets secrets = ClusterSecrets.fromFile(file, now::get);
@@ -201,7 +201,7 @@ class ClusterSecretsTest {
 
     /** After an error, the file is read again even if its size and time are unchanged. */
     @Test
-    void aChangeThatCouldNotBeReadIsReadAgainUntilItCan() throws IOException {
+    void aFailedReloadIsRetried() throws IOException {
         AtomicLong now = new AtomicLong();
         Path file = file("k1:" + HEX, "rw-------");
         ClusterSecrets secrets = ClusterSecrets.fromFile(file, now::get);
@@ -217,7 +217,7 @@ class ClusterSecretsTest {
 
     /** Several nodes of one process can share the secrets. Each node watches the file and logs the changes. */
     @Test
-    void aNodeThatNeedsNoSecretReadsAChangedFileToo() throws IOException {
+    void eachIdleNodeReloadsAChangedFileAndLogsTheResult() throws IOException {
         AtomicLong now = new AtomicLong();
         Path file = file("k1:" + HEX, "rw-------");
         ClusterSecrets given = ClusterSecrets.fromFile(file, now::get);
@@ -254,7 +254,7 @@ class ClusterSecretsTest {
      * the change.
      */
     @Test
-    void aNodeThatIsGivenTheSecretsWhileTheyAreReadAgainHasTheNewOnes() throws IOException {
+    void aNodeCreatedDuringAReloadGetsTheNewSecrets() throws IOException {
         AtomicLong now = new AtomicLong();
         Path file = file("k1:" + HEX, "rw-------");
         ClusterSecrets given = ClusterSecrets.fromFile(file, now::get);
@@ -286,7 +286,7 @@ class ClusterSecretsTest {
     }
 
     @Test
-    void othersAreAcceptedButNotPrimary() {
+    void additionalSecretsAreAcceptedButNotPrimary() {
         ClusterSecrets secrets = ClusterSecrets.of("k1", new byte[32]).accepting("k2", new byte[33]);
         assertThat(secrets.primary().keyId()).isEqualTo("k1");
         assertThat(find(secrets, "k2")).hasSize(33);
@@ -295,7 +295,7 @@ class ClusterSecretsTest {
 
     /** No text form of an object shows secrets, keys or tags. */
     @Test
-    void nothingSecretIsEverShown() throws Exception {
+    void toStringNeverRevealsASecret() throws Exception {
         Wired wired = new Wired();
         ClientHandshake handshake = wired.hello();
         ClientSession session =

@@ -52,7 +52,7 @@ class GoldenBytesTest {
     }
 
     @Test
-    void helloAnswer() {
+    void helloResponse() {
         byte[] answer = HelloResponse.write(
                 hello(), SERVER_NONCE, new SessionId(5, 6), 1, SCHEDULE.helloResponseKey(CLIENT_NONCE, SERVER_NONCE));
         assertThat(hex(ByteBuffer.wrap(answer)))
@@ -82,7 +82,7 @@ class GoldenBytesTest {
     }
 
     @Test
-    void requestToHold() {
+    void holdRequest() {
         FileToHold file = new FileToHold(FilePath.of("a/b"), Wired.sha256(3), 10, Attributes.of(Map.of("k", "v")));
         ByteBuffer request = ninth(session -> session.hold(List.of(file)));
         assertThat(hex(request))
@@ -99,7 +99,7 @@ class GoldenBytesTest {
     }
 
     @Test
-    void onlyVersion2NamesThePutOfAFileToHold() throws WireException {
+    void onlyVersion2OfAHoldRequestCarriesTheTimeOfThePut() throws WireException {
         Instant putAt = Instant.ofEpochMilli(0x0102);
         FileToHold file = new FileToHold(FilePath.of("a/b"), Wired.sha256(3), 10, Attributes.NONE, false, false, putAt);
         String common = "0003" + "612f62" + "03".repeat(32) + "000000000000000a" + "00";
@@ -111,7 +111,7 @@ class GoldenBytesTest {
     }
 
     @Test
-    void held() {
+    void holdResponse() {
         assertThat(hex(Wired.sealer(9).held(List.of(HoldAnswer.held(7, 10), HoldAnswer.NO_ROOM))))
                 .isEqualTo("46524550" + "01" + "0b" + "ffff" + SESSION_AND_COUNTER + "0000000000000000"
                         + "00" + "0000000000000007" + "000000000000000a"
@@ -120,7 +120,7 @@ class GoldenBytesTest {
     }
 
     @Test
-    void questionForSnapshots() {
+    void snapshotsRequest() {
         assertThat(hex(ninth(session -> session.snapshots(new SnapshotId(3, 120)))))
                 .isEqualTo("46524550" + "01" + "0c" + "0000" + SESSION_AND_COUNTER
                         + "01" + "0000000000000003" + "0000000000000078"
@@ -132,7 +132,7 @@ class GoldenBytesTest {
     }
 
     @Test
-    void offered() {
+    void snapshotsResponse() {
         SnapshotOffer offer = new SnapshotOffer(new SnapshotId(3, 120), Wired.sha256(5), 80, 1 << 20);
         assertThat(hex(Wired.sealer(9).offered(List.of(offer))))
                 .isEqualTo("46524550" + "01" + "0d" + "ffff" + SESSION_AND_COUNTER + "0000000000000000" + "01"
@@ -154,7 +154,7 @@ class GoldenBytesTest {
     }
 
     @Test
-    void refusal() {
+    void rejection() {
         ByteBuffer out = ByteBuffer.allocate(200);
         assertThat(sealed(sealer -> sealer.refusal(out, 2, RefusalCode.BUSY), out))
                 .isEqualTo("46524550" + "01" + "05" + "0002" + SESSION_AND_COUNTER + "0000000000000000" + "0002"

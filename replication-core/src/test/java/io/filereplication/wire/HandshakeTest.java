@@ -55,7 +55,7 @@ class HandshakeTest {
     /** A hello with a wrong secret, key id, cluster or group is refused and opens no session. */
     @ParameterizedTest
     @MethodSource("strangers")
-    void aHelloOfSomebodyElseStoresNothing(Credentials stranger) throws WireException {
+    void aHelloWithWrongCredentialsCreatesNoSession(Credentials stranger) throws WireException {
         wired.connect();
         ByteBuffer hello = wired.hello(stranger).hello();
 
@@ -67,13 +67,13 @@ class HandshakeTest {
     }
 
     @Test
-    void aHelloForAnotherServerIsRefused() throws WireException {
+    void aHelloForAnotherServerIsRejected() throws WireException {
         ByteBuffer other = new ClientHandshake(wired.client, NodeId.of("n3"), wired.random).hello();
-        assertHelloRefused(hello -> Wired.copy(other), Kind.FORGED);
+        assertHelloRejected(hello -> Wired.copy(other), Kind.FORGED);
     }
 
     /** Checks that the server refuses the changed hello, and accepts an honest hello before and after it. */
-    private void assertHelloRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
+    private void assertHelloRejected(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(Wired.request(wired.connect()));
         int proven = ProvenSessions.of(wired.server);
         int unproven = wired.server.unproven();
@@ -86,7 +86,7 @@ class HandshakeTest {
     }
 
     /** Checks that the client refuses the changed answer, and still accepts the honest answer afterwards. */
-    private void assertAnswerRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
+    private void assertResponseRejected(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(Wired.request(wired.connect()));
         ClientHandshake handshake = wired.hello();
         byte[] answer = Wired.copy(wired.server.handleHello(handshake.hello()).response());
@@ -104,25 +104,25 @@ class HandshakeTest {
     }
 
     @Test
-    void anAnswerToAnotherHelloIsRefused() throws WireException {
+    void aResponseToAnotherHelloIsRejected() throws WireException {
         byte[] other =
                 Wired.copy(wired.server.handleHello(wired.hello().hello()).response());
         wired.pass(60);
-        assertAnswerRefused(answer -> other, Kind.FORGED);
+        assertResponseRejected(answer -> other, Kind.FORGED);
     }
 
     @Test
-    void aReflectedHelloIsRefused() throws WireException {
+    void aReflectedHelloIsRejected() throws WireException {
         ClientHandshake handshake = wired.hello();
-        assertAnswerRefused(answer -> Wired.copy(handshake.hello()), Kind.MALFORMED);
+        assertResponseRejected(answer -> Wired.copy(handshake.hello()), Kind.MALFORMED);
         ServerSessions ourselves = new ServerSessions(wired.client, () -> wired.members, wired.now::get, wired.random);
         assertThatThrownBy(() -> ourselves.handleHello(handshake.hello())).is(Wired.ofKind(Kind.FORGED));
         assertThat(ourselves.unproven()).isZero();
     }
 
     @Test
-    void theUniformRefusalIsTold() throws WireException {
-        assertAnswerRefused(answer -> Wired.copy(Unproven.message()), Kind.SESSION_REJECTED);
+    void theUniformRejectionIsReportedAsARejectedSession() throws WireException {
+        assertResponseRejected(answer -> Wired.copy(Unproven.message()), Kind.SESSION_REJECTED);
     }
 
     @Test
@@ -140,7 +140,7 @@ class HandshakeTest {
     }
 
     @Test
-    void buildsWithoutACommonVersionSaySo() throws WireException {
+    void aHandshakeWithoutACommonVersionFailsWithBothRanges() throws WireException {
         ClientHandshake newer = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 3, 4);
 
         assertThat(wired.server.handleHello(newer.hello()).opensSession()).isFalse();
@@ -154,7 +154,7 @@ class HandshakeTest {
 
     @ParameterizedTest
     @CsvSource({"1, 0", "2, 7"})
-    void aHoldRequestNamesItsPutIfBothBuildsCan(int highest, long millis) throws WireException {
+    void aHoldRequestCarriesTheTimeOfThePutIfBothBuildsSupportIt(int highest, long millis) throws WireException {
         ClientHandshake handshake = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 1, highest);
         ClientSession session =
                 handshake.complete(wired.server.handleHello(handshake.hello()).response());
@@ -171,7 +171,7 @@ class HandshakeTest {
     /** Even a peer that knows the secret cannot make a build use an older version than necessary. */
     @ParameterizedTest
     @CsvSource({"1, 1", "1, 3", "2, 3", "4, 4", "254, 254"})
-    void aVersionThatIsNotTheHighestInCommonIsRefused(int chosen, int highest) throws WireException {
+    void aVersionThatIsNotTheHighestInCommonIsRejected(int chosen, int highest) throws WireException {
         assertThat(connectTo(3, 3)).isNotNull();
         assertThatThrownBy(() -> connectTo(chosen, highest)).is(Wired.ofKind(Kind.MALFORMED));
         assertThat(connectTo(2, 2)).isNotNull();
@@ -202,7 +202,7 @@ class HandshakeTest {
     }
 
     @Test
-    void anAnswerNamesASessionExactlyIfItOpensOne() throws WireException {
+    void aResponseHasASessionIdIfAndOnlyIfItOpensASession() throws WireException {
         SessionId none = new SessionId(0, 0);
         assertThatThrownBy(() -> connectTo(HelloResponse.NO_VERSION, 1, none)).is(Wired.ofKind(Kind.NO_COMMON_VERSION));
         assertThatThrownBy(() -> connectTo(HelloResponse.TOO_MANY_SESSIONS, 3, none))
@@ -217,7 +217,7 @@ class HandshakeTest {
     /** A key id has at most 64 bytes, a node id at most 128. */
     @ParameterizedTest
     @CsvSource({"64, 128, UNKNOWN_KEY", "65, 128, MALFORMED", "64, 129, MALFORMED", "255, 255, MALFORMED"})
-    void namesThatAreTooLongAreRefused(int keyId, int nodeId, ProofFailure expected) throws WireException {
+    void namesThatAreTooLongAreRejected(int keyId, int nodeId, ProofFailure expected) throws WireException {
         wired.server.open(Wired.request(wired.connect()));
         ByteBuffer hello = ByteBuffer.allocate(42 + keyId + nodeId + Protocol.TAG_BYTES);
         hello.put(wired.hello().hello().slice(0, 40));
@@ -240,25 +240,25 @@ class HandshakeTest {
     }
 
     @Test
-    void everyTruncatedHelloIsRefused() throws WireException {
+    void everyTruncatedHelloIsRejected() throws WireException {
         byte[] hello = Wired.copy(wired.hello().hello());
         for (int length = 0; length <= hello.length + 1; length++) {
             int bytes = length;
             if (bytes != hello.length) {
-                assertHelloRefused(message -> Arrays.copyOf(message, bytes), Kind.MALFORMED);
+                assertHelloRejected(message -> Arrays.copyOf(message, bytes), Kind.MALFORMED);
             }
         }
     }
 
     @Test
-    void everyFlippedBitOfAHelloIsRefused() throws WireException {
+    void everyFlippedBitOfAHelloIsRejected() throws WireException {
         byte[] hello = Wired.copy(wired.hello().hello());
         for (int bit = 0; bit < hello.length * 8; bit++) {
             int at = bit / 8;
             // These bits break the format: magic number, format, kind, both lengths, and invalid names. The tag covers
             // all other bits.
             boolean none = at < 6 || at == 40 || at == 43 || isNoNameWith(bit);
-            assertHelloRefused(flipped(bit), none ? Kind.MALFORMED : Kind.FORGED);
+            assertHelloRejected(flipped(bit), none ? Kind.MALFORMED : Kind.FORGED);
         }
     }
 
@@ -270,15 +270,15 @@ class HandshakeTest {
     }
 
     @Test
-    void everyFlippedBitAndTruncationOfAnAnswerIsRefused() throws WireException {
+    void everyFlippedBitAndTruncationOfAResponseIsRejected() throws WireException {
         for (int bit = 0; bit < HelloResponse.BYTES * 8; bit++) {
             boolean none = bit / 8 < 6;
-            assertAnswerRefused(flipped(bit), none ? Kind.MALFORMED : Kind.FORGED);
+            assertResponseRejected(flipped(bit), none ? Kind.MALFORMED : Kind.FORGED);
         }
         for (int length = 0; length <= HelloResponse.BYTES + 1; length++) {
             int bytes = length;
             if (bytes != HelloResponse.BYTES) {
-                assertAnswerRefused(answer -> Arrays.copyOf(answer, bytes), Kind.MALFORMED);
+                assertResponseRejected(answer -> Arrays.copyOf(answer, bytes), Kind.MALFORMED);
             }
         }
     }
@@ -300,7 +300,7 @@ class HandshakeTest {
 
     /** A request of an unknown version is recognized as such and not misread. */
     @Test
-    void aRequestOfANewerVersionIsAuthenticButNotTheSessions() throws WireException {
+    void aRequestOfANewerVersionIsAuthenticatedButMarkedAsAVersionMismatch() throws WireException {
         ClientHandshake handshake = wired.hello();
         HelloResponse answer =
                 HelloResponse.read(wired.server.handleHello(handshake.hello()).response());

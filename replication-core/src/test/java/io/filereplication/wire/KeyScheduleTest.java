@@ -24,7 +24,7 @@ class KeyScheduleTest {
 
     /** Each kind of message and each direction has its own key, which depends on all parameters of the session. */
     @Test
-    void everyInputMakesAnotherKey() {
+    void everyInputChangesTheDerivedKeys() {
         byte[] x = Wired.bytes(32, 1);
         byte[] y = Wired.bytes(32, 2);
         GroupId other = GroupId.of("00112233-4455-6677-8899-aabbccddeef0");

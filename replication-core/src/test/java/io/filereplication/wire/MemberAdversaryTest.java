@@ -55,9 +55,9 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     /** A member requests other content or an invalid range. */
     @ParameterizedTest(name = "{0}")
     @MethodSource("lies")
-    void isRefusedInsideItsSession(String name, RefusalCode expected, Lie lie) throws Exception {
+    void anInvalidRangeIsRejectedWithoutEndingTheSession(String name, RefusalCode expected, Lie lie) throws Exception {
         State state = state();
-        assertThat(ask(lie.range(this)))
+        assertThat(exchange(lie.range(this)))
                 .containsExactly(new ResponseMessage.Rejected(0, expected), new ResponseMessage.Trailer());
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(expected, 1L));
         assertAllIsAsIn(state);
@@ -66,13 +66,13 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     /** A node knows the secret but is no member. */
     @ParameterizedTest
     @MethodSource("strangers")
-    void whoIsNoMemberGetsNothing(NodeId stranger) throws Exception {
+    void aNonMemberIsRejected(NodeId stranger) throws Exception {
         State state = state();
         ClientSession ours = session;
         ClientHandshake handshake = new ClientHandshake(ServingNode.credentials(stranger), SERVER, random);
         session = handshake.complete(serve(Wired.copy(handshake.hello())).get(0));
         for (int i = 0; i < 2; i++) {
-            assertThat(ask(wanted())).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
+            assertThat(exchange(wanted())).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         }
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(RefusalCode.NOT_MEMBER, 2L));
         assertThat(node.server().stats().peers()).containsOnlyKeys(CLIENT);
@@ -80,22 +80,22 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
         assertNothingIsLeft(state.with(state.proven(), 1));
 
         session = ours;
-        askHonestly();
+        assertValidRequestIsServed();
         scheduler.advance(Duration.ofSeconds(31));
         assertAllIsAsIn(state);
     }
 
     /** A removed member still knows the secret and has sessions. */
     @Test
-    void whoWasRemovedGetsNothing() throws Exception {
+    void aRemovedMemberIsRejected() throws Exception {
         State state = state();
         node.members.remove(CLIENT);
-        assertThat(ask(wanted())).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
+        assertThat(exchange(wanted())).containsExactly(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(RefusalCode.NOT_MEMBER, 1L));
         // Its session counts as unproven again.
         assertNothingIsLeft(state.with(state.proven() - 1, 1));
         node.members.add(CLIENT);
-        askHonestly();
+        assertValidRequestIsServed();
         assertAllIsAsIn(state);
     }
 
@@ -110,17 +110,17 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     /** No path leads out of the storage root or into the store's own directory. */
     @ParameterizedTest
     @MethodSource("pathTricks")
-    void aPathThatBreaksTheRulesIsRefused(String path) throws Exception {
+    void anInvalidPathIsRejected(String path) throws Exception {
         RawRequest member = new RawRequest(node, random);
-        assertThat(member.answerTo("a/b", wanted())).hasSize(3);
+        assertThat(member.responseTo("a/b", wanted())).hasSize(3);
         State state = state();
 
-        assertThat(member.answerTo(path, wanted()))
+        assertThat(member.responseTo(path, wanted()))
                 .containsExactly(
                         new ResponseMessage.Rejected(0, RefusalCode.INVALID_PATH), new ResponseMessage.Trailer());
 
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(RefusalCode.INVALID_PATH, 1L));
-        assertThat(member.answerTo("a/b", wanted())).hasSize(3);
+        assertThat(member.responseTo("a/b", wanted())).hasSize(3);
         assertAllIsAsIn(state);
     }
 
@@ -167,8 +167,8 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
     /** The tag is valid, but the request is malformed. */
     @ParameterizedTest(name = "{0}")
     @MethodSource("senselessRequests")
-    void aRequestThatMakesNoSenseIsRefusedAsAWhole(String name, Edit edit) throws Exception {
-        assertRefusedUnderAValidTag(
+    void aMalformedRequestIsRejectedEntirely(String name, Edit edit) throws Exception {
+        assertRejectedUnderAValidTag(
                 1, edit, RefusalCode.MALFORMED, new ResponseMessage.AllRejected(RefusalCode.MALFORMED));
     }
 
@@ -209,37 +209,37 @@ class MemberAdversaryTest extends ServerAdversaryFixture {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("senselessItems")
-    void aFileThatMakesNoSenseIsRefused(String name, RefusalCode expected, Edit edit) throws Exception {
-        assertRefusedUnderAValidTag(
+    void aMalformedItemIsRejectedIndividually(String name, RefusalCode expected, Edit edit) throws Exception {
+        assertRejectedUnderAValidTag(
                 1, edit, expected, new ResponseMessage.Rejected(0, expected), new ResponseMessage.Trailer());
     }
 
     /** A peer with another version gets a specific refusal, not the answer for strangers. */
     @ParameterizedTest
     @ValueSource(ints = {0, 2, 3, 255})
-    void aRequestOfAnotherVersionIsRefusedAsSuch(int version) throws Exception {
-        assertRefusedUnderAValidTag(
+    void aRequestOfAnotherVersionIsRejectedAsAVersionMismatch(int version) throws Exception {
+        assertRejectedUnderAValidTag(
                 version,
                 item -> Body.of(1, item),
                 RefusalCode.VERSION,
                 new ResponseMessage.AllRejected(RefusalCode.VERSION));
     }
 
-    private void assertRefusedUnderAValidTag(int version, Edit edit, RefusalCode expected, ResponseMessage... answer)
+    private void assertRejectedUnderAValidTag(int version, Edit edit, RefusalCode expected, ResponseMessage... answer)
             throws IOException, WireException {
         RawRequest member = new RawRequest(node, random);
         byte[] honest = RawRequest.item(0, entry.path().toUtf8(), wanted());
-        assertThat(member.answerTo(1, 1, honest, wanted())).hasSize(3);
+        assertThat(member.responseTo(1, 1, honest, wanted())).hasSize(3);
         State state = state();
         Body body = edit.of(honest);
 
-        assertThat(member.answerTo(version, body.count(), body.bytes(), wanted()))
+        assertThat(member.responseTo(version, body.count(), body.bytes(), wanted()))
                 .containsExactly(answer);
 
         assertThat(node.server().stats().refusals()).containsOnly(Map.entry(expected, 1L));
         assertThat(node.server().stats().authFailures()).isEmpty();
         assertNothingIsLeft(state);
-        assertThat(member.answerTo(1, 1, honest, wanted())).hasSize(3);
+        assertThat(member.responseTo(1, 1, honest, wanted())).hasSize(3);
         assertAllIsAsIn(state);
     }
 }

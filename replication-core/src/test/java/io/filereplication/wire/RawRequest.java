@@ -45,12 +45,12 @@ final class RawRequest {
     }
 
     /** Returns the answer to a request for {@code wanted} with this path, which may be invalid. */
-    List<ResponseMessage> answerTo(String path, WantedRange wanted) throws IOException, WireException {
-        return answerTo(1, 1, item(0, path.getBytes(StandardCharsets.UTF_8), wanted), wanted);
+    List<ResponseMessage> responseTo(String path, WantedRange wanted) throws IOException, WireException {
+        return responseTo(1, 1, item(0, path.getBytes(StandardCharsets.UTF_8), wanted), wanted);
     }
 
     /** Returns the answer to a request with this version, number of files and body. */
-    List<ResponseMessage> answerTo(int version, int count, byte[] body, WantedRange wanted)
+    List<ResponseMessage> responseTo(int version, int count, byte[] body, WantedRange wanted)
             throws IOException, WireException {
         List<ByteBuffer> packets = serve(version, MessageKind.REQUEST, count, ++counter, body);
         ResponseReader reader = new ResponseReader(keys, counter, MessageKind.REQUEST, 1, List.of(wanted));
@@ -58,7 +58,7 @@ final class RawRequest {
     }
 
     /** Returns the answer to a question for snapshots with this number of files and body. */
-    ResponseMessage answerToQuestion(int count, byte[] body) throws IOException, WireException {
+    ResponseMessage responseToSnapshotsRequest(int count, byte[] body) throws IOException, WireException {
         List<ByteBuffer> packets = serve(1, MessageKind.SNAPSHOTS, count, ++counter, body);
         ResponseReader reader = new ResponseReader(keys, counter, MessageKind.SNAPSHOTS, 0, List.of());
         return reader.next(new PacketReader(packets));

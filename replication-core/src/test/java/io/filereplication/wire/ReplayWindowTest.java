@@ -31,7 +31,7 @@ class ReplayWindowTest {
     /** A peer that knows the secret can send any counter. No counter causes an endless loop. */
     @Test
     @Timeout(20)
-    void stepsToTheGreatestCounterThereIs() {
+    void advancesToTheMaximumCounter() {
         ReplayWindow window = new ReplayWindow();
         assertThat(window.accept(Long.MAX_VALUE - 2)).isTrue();
         assertThat(window.accept(Long.MAX_VALUE)).isTrue();
@@ -42,7 +42,7 @@ class ReplayWindowTest {
     /** A counter is remembered as long as it could be accepted again. */
     @ParameterizedTest
     @ValueSource(longs = {1, 2, 3})
-    void agreesWithASetThatForgetsNothing(long seed) {
+    void agreesWithAnUnboundedSet(long seed) {
         Random random = new Random(seed);
         ReplayWindow window = new ReplayWindow();
         Set<Long> seen = new HashSet<>();

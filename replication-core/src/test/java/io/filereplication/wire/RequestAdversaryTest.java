@@ -39,7 +39,7 @@ class RequestAdversaryTest {
         return Wired.copy(Wired.request(session));
     }
 
-    private void assertRefused(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
+    private void assertRejected(UnaryOperator<byte[]> attack, Kind reason) throws WireException {
         wired.server.open(ByteBuffer.wrap(fresh()));
         int proven = ProvenSessions.of(wired.server);
         int unproven = wired.server.unproven();
@@ -68,8 +68,8 @@ class RequestAdversaryTest {
         "length, 105",
         "tag, 106"
     })
-    void aChangedFieldIsRefused(String field, int at) throws WireException {
-        assertRefused(
+    void aChangedFieldIsRejected(String field, int at) throws WireException {
+        assertRejected(
                 message -> {
                     message[at] ^= 1;
                     return message;
@@ -79,18 +79,18 @@ class RequestAdversaryTest {
 
     /** No request is accepted twice. */
     @Test
-    void aReplayedRequestIsRefused() throws WireException {
+    void aReplayedRequestIsRejected() throws WireException {
         byte[] heard = fresh();
         wired.server.open(ByteBuffer.wrap(heard));
-        assertRefused(message -> heard, Kind.FORGED);
+        assertRejected(message -> heard, Kind.FORGED);
     }
 
     @Test
-    void aRequestReplayedIntoAnotherSessionIsRefused() throws WireException {
+    void aRequestReplayedIntoAnotherSessionIsRejected() throws WireException {
         byte[] heard = fresh();
         session = wired.connect();
         wired.server.open(ByteBuffer.wrap(fresh()));
-        assertRefused(
+        assertRejected(
                 message -> {
                     byte[] moved = heard.clone();
                     System.arraycopy(message, 8, moved, 8, 16);
@@ -100,27 +100,27 @@ class RequestAdversaryTest {
     }
 
     @Test
-    void aRequestReplayedAfterARestartIsRefused() throws WireException {
+    void aRequestReplayedAfterARestartIsRejected() throws WireException {
         byte[] heard = fresh();
         wired.server.open(ByteBuffer.wrap(heard));
         wired.server = wired.newServer();
         session = wired.connect();
         wired.server.open(ByteBuffer.wrap(fresh()));
-        assertRefused(message -> heard, Kind.FORGED);
+        assertRejected(message -> heard, Kind.FORGED);
     }
 
     @Test
-    void aCounterThatIsTooOldIsRefused() throws WireException {
+    void aCounterThatIsTooOldIsRejected() throws WireException {
         byte[] held = fresh();
         for (int i = 0; i < ReplayWindow.WIDTH; i++) {
             fresh();
         }
-        assertRefused(message -> held, Kind.FORGED);
+        assertRejected(message -> held, Kind.FORGED);
     }
 
     /** The MAC of one kind of message is invalid for all other kinds. */
     @Test
-    void anAnswersTagIsNoRequestsTag() throws WireException {
+    void aTagIsValidOnlyForItsMessageKind() throws WireException {
         SessionKeys keys = Wired.keys(10);
         ByteBuffer body = ByteBuffer.wrap(Wired.bytes(50, 1));
         for (MessageKind kind : SessionKeys.KINDS) {
@@ -131,7 +131,7 @@ class RequestAdversaryTest {
                         .isEqualTo(kind == other);
             }
         }
-        assertRefused(
+        assertRejected(
                 message -> {
                     message[5] = (byte) MessageKind.FRAME.code();
                     return message;
@@ -140,26 +140,26 @@ class RequestAdversaryTest {
     }
 
     @Test
-    void everyTruncatedRequestIsRefused() throws WireException {
+    void everyTruncatedRequestIsRejected() throws WireException {
         int length = fresh().length;
         for (int cut = 0; cut < length; cut++) {
             int bytes = cut;
-            assertRefused(
+            assertRejected(
                     message -> Arrays.copyOf(message, bytes),
                     cut < HEADER + Protocol.TAG_BYTES ? Kind.MALFORMED : Kind.FORGED);
         }
-        assertRefused(message -> Arrays.copyOf(message, length + 1), Kind.FORGED);
-        assertRefused(message -> Arrays.copyOf(message, Protocol.MAX_REQUEST_BYTES + 1), Kind.MALFORMED);
+        assertRejected(message -> Arrays.copyOf(message, length + 1), Kind.FORGED);
+        assertRejected(message -> Arrays.copyOf(message, Protocol.MAX_REQUEST_BYTES + 1), Kind.MALFORMED);
     }
 
     @Test
-    void everyFlippedBitOfARequestIsRefused() throws WireException {
+    void everyFlippedBitOfARequestIsRejected() throws WireException {
         int length = fresh().length;
         for (int bit = 0; bit < length * 8; bit++) {
             int at = bit / 8;
             int mask = 1 << bit % 8;
             boolean magicOrKind = at < 4 || at == 5;
-            assertRefused(
+            assertRejected(
                     message -> {
                         message[at] ^= (byte) mask;
                         return message;
@@ -169,7 +169,7 @@ class RequestAdversaryTest {
     }
 
     @Test
-    void theLargestRequestIsAcceptedAndAnyLargerCannotBeMade() throws WireException {
+    void theLargestRequestIsAcceptedAndALargerOneCannotBeCreated() throws WireException {
         String path = String.join("/", Collections.nCopies(12, "x".repeat(255)));
         WantedRange longest = new WantedRange(FilePath.of(path), Wired.sha256(1), 32_768, 0, 32_768, false);
         List<WantedRange> most = Collections.nCopies(Protocol.MAX_ITEMS, longest);
@@ -184,7 +184,7 @@ class RequestAdversaryTest {
 
     /** A valid tag does not make an invalid item acceptable. */
     @Test
-    void whatAnAuthenticPeerSendsIsStillChecked() throws WireException {
+    void theItemsOfAnAuthenticRequestAreStillValidated() throws WireException {
         assertItem(message -> message[HEADER] = 2, RefusalCode.VERSION);
         assertItem(message -> message[HEADER + 3] = '/', RefusalCode.INVALID_PATH);
         assertItem(message -> message[HEADER + 3] = (byte) 0xff, RefusalCode.INVALID_PATH);
@@ -194,7 +194,7 @@ class RequestAdversaryTest {
 
     /** A report of bad bytes must not request bytes. The offset of the item is at 46, its length of 10 at 54. */
     @Test
-    void aReportOfBadBytesThatAsksForBytesIsMalformed() throws WireException {
+    void aCorruptionReportWithAByteRangeIsMalformed() throws WireException {
         Edit report = message -> {
             message[HEADER] = 1;
             message[HEADER + 61] = 0;
@@ -216,7 +216,7 @@ class RequestAdversaryTest {
     /** An item with an overlong path is refused, and the other items are still read. */
     @ParameterizedTest
     @ValueSource(ints = {3_073, 0x7fff, 0x8000, 0xffff})
-    void aPathThatIsTooLongSpoilsNoOtherItem(int bytes) throws WireException {
+    void aPathThatIsTooLongDoesNotAffectOtherItems(int bytes) throws WireException {
         WantedRange wanted = Wired.wanted("a/b", 10);
         assertThat(itemsWithAPathOf(3, wanted).get(0)).isEqualTo(wanted);
         assertThat(itemsWithAPathOf(bytes, wanted))
@@ -242,7 +242,7 @@ class RequestAdversaryTest {
     }
 
     @Test
-    void arbitraryBytesAreRefusedByType() throws WireException {
+    void randomBytesAreRejectedWithAWireException() throws WireException {
         wired.server.open(ByteBuffer.wrap(fresh()));
         int unproven = wired.server.unproven();
         Random random = new Random(5);

@@ -38,7 +38,7 @@ abstract class ServerAdversaryFixture {
     void connect() throws Exception {
         for (int i = 0; i < ServerSessions.MAX_PROVEN_PER_NODE; i++) {
             connectAnew();
-            askHonestly();
+            assertValidRequestIsServed();
         }
     }
 
@@ -63,7 +63,7 @@ abstract class ServerAdversaryFixture {
         return WantedRange.of(entry, 0, MIB);
     }
 
-    List<ResponseMessage> ask(WantedRange range) throws IOException, WireException {
+    List<ResponseMessage> exchange(WantedRange range) throws IOException, WireException {
         ClientSession.Request request = session.request(List.of(range));
         List<ResponseMessage> answer = new ArrayList<>();
         for (ByteBuffer packet : serve(Wired.copy(request.message()))) {
@@ -75,17 +75,17 @@ abstract class ServerAdversaryFixture {
         return answer;
     }
 
-    void askHonestly() throws IOException, WireException {
-        assertThat(ask(wanted())).hasSize(3);
+    void assertValidRequestIsServed() throws IOException, WireException {
+        assertThat(exchange(wanted())).hasSize(3);
     }
 
     /** Checks that nothing is left, and that honest requests succeed in the current session and in a new one. */
     void assertAllIsAsIn(State before) throws IOException, WireException {
         assertNothingIsLeft(before);
-        askHonestly();
+        assertValidRequestIsServed();
         assertNothingIsLeft(before);
         connectAnew();
-        askHonestly();
+        assertValidRequestIsServed();
         assertNothingIsLeft(before);
     }
 

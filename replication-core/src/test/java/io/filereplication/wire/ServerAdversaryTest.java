@@ -142,7 +142,7 @@ class ServerAdversaryTest extends ServerAdversaryFixture {
                     for (int i = 0; i < ReplayWindow.WIDTH; i++) {
                         at.request();
                     }
-                    at.askHonestly();
+                    at.assertValidRequestIsServed();
                     return held;
                 }),
                 attack("request of a session that has ended", ProofFailure.UNKNOWN_SESSION, at -> {
@@ -233,7 +233,8 @@ class ServerAdversaryTest extends ServerAdversaryFixture {
     /** All attackers get the same eight bytes. */
     @ParameterizedTest(name = "{0}")
     @MethodSource("unproven")
-    void isRefusedUniformlyAndLeavesNoTrace(String name, ProofFailure expected, Attack attack) throws Exception {
+    void anUnauthenticatedMessageIsRejectedUniformlyAndLeavesNoState(String name, ProofFailure expected, Attack attack)
+            throws Exception {
         byte[] message = attack.message(this);
         Map<ProofFailure, Long> before = new HashMap<>(node.server().stats().authFailures());
         State state = state();
@@ -247,11 +248,11 @@ class ServerAdversaryTest extends ServerAdversaryFixture {
 
     /** A repeated or invalid counter is refused, even with a valid tag and another item. */
     @Test
-    void aCounterIsUsedOnceWhateverItIsUsedFor() throws Exception {
+    void aCounterCannotBeReusedForADifferentRequest() throws Exception {
         RawRequest member = new RawRequest(node, random);
         byte[] item = RawRequest.item(0, entry.path().toUtf8(), wanted());
         for (int i = 0; i < 3; i++) {
-            assertThat(member.answerTo("a/b", wanted())).hasSize(3);
+            assertThat(member.responseTo("a/b", wanted())).hasSize(3);
         }
         State state = state();
         byte[] other = RawRequest.item(0, entry.path().toUtf8(), WantedRange.of(entry, MIB, MIB));
@@ -278,7 +279,7 @@ class ServerAdversaryTest extends ServerAdversaryFixture {
     private byte[] requestOfAnotherSession() throws IOException, WireException {
         ClientSession first = session;
         connectAnew();
-        askHonestly();
+        assertValidRequestIsServed();
         byte[] request = request();
         session = first;
         return request;

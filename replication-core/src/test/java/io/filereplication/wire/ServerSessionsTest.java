@@ -28,7 +28,7 @@ class ServerSessionsTest {
 
     /** The number of unproven sessions is limited, and they never replace a proven one. */
     @Test
-    void aFloodOfHellosDisplacesNoProvenSession() throws WireException {
+    void aFloodOfHellosDoesNotEvictAProvenSession() throws WireException {
         ClientSession proven = wired.connect();
         wired.server.open(Wired.request(proven));
         for (int node = 0; node < 40; node++) {
@@ -68,7 +68,7 @@ class ServerSessionsTest {
 
     /** Recorded hellos, also those of an earlier process, cannot end a handshake in progress. */
     @Test
-    void recordedHellosDisplaceNoHandshakeUnderWay() throws WireException {
+    void replayedHellosDoNotEvictAHandshakeInProgress() throws WireException {
         List<ByteBuffer> recorded = new ArrayList<>();
         for (int i = 0; i < 100; i++) {
             recorded.add(wired.hello().hello());
@@ -119,7 +119,7 @@ class ServerSessionsTest {
     }
 
     @Test
-    void provenSessionsAreBoundedAndTheIdlestMakesRoom() throws WireException {
+    void provenSessionsAreBoundedAndTheLeastRecentlyUsedIsEvicted() throws WireException {
         List<ClientSession> sessions = new ArrayList<>();
         for (int i = 0; i <= ServerSessions.MAX_PROVEN_PER_NODE; i++) {
             wired.pass(1);
@@ -138,7 +138,7 @@ class ServerSessionsTest {
      * member's session.
      */
     @Test
-    void aSessionOfWhoIsNoMemberIsNotKept() throws WireException {
+    void theSessionOfANonMemberStaysUnprovenAndExpires() throws WireException {
         ClientSession members = wired.connect();
         wired.server.open(Wired.request(members));
         ClientHandshake handshake = wired.hello(Wired.credentials(NodeId.of("stranger")));
@@ -157,7 +157,7 @@ class ServerSessionsTest {
     }
 
     @Test
-    void aSessionIsKeptFromTheFirstRequestAsAMember() throws WireException {
+    void aSessionBecomesProvenWithItsFirstRequestAsAMember() throws WireException {
         NodeId joining = NodeId.of("joining");
         ClientHandshake handshake = wired.hello(Wired.credentials(joining));
         ClientSession session =
@@ -175,7 +175,7 @@ class ServerSessionsTest {
      * are.
      */
     @Test
-    void aProvenSessionOfARemovedMemberIsNotKept() throws WireException {
+    void theSessionOfARemovedMemberBecomesUnprovenAndExpires() throws WireException {
         ClientSession session = wired.connect();
         wired.server.open(Wired.request(session));
         wired.pass(600);
@@ -198,7 +198,7 @@ class ServerSessionsTest {
 
     /** The session of a removed member replaces no unproven session. */
     @Test
-    void aRemovedMembersSessionEndsAtOnceWhenThereIsNoRoomForIt() throws WireException {
+    void theSessionOfARemovedMemberEndsImmediatelyAtTheLimitOfUnprovenSessions() throws WireException {
         ClientSession session = wired.connect();
         wired.server.open(Wired.request(session));
         for (int i = 0; i < ServerSessions.MAX_UNPROVEN_PER_NODE; i++) {
@@ -212,7 +212,7 @@ class ServerSessionsTest {
     }
 
     @Test
-    void aSessionDiesWithTheServersProcess() throws WireException {
+    void aSessionDoesNotSurviveAServerRestart() throws WireException {
         ClientSession session = wired.connect();
         wired.server.open(Wired.request(session));
         wired.server = wired.newServer();
@@ -222,7 +222,7 @@ class ServerSessionsTest {
     }
 
     @Test
-    void sessionsEndAfterATime() throws WireException {
+    void provenAndUnprovenSessionsExpire() throws WireException {
         ClientSession unproven = wired.connect();
         ClientSession proven = wired.connect();
         wired.server.open(Wired.request(proven));
@@ -277,7 +277,7 @@ class ServerSessionsTest {
     }
 
     @Test
-    void kindsAreToldWithoutBelievingThem() {
+    void theMessageKindIsReadWithoutAuthentication() {
         assertThat(ServerSessions.kindOf(wired.hello().hello())).isEqualTo(MessageKind.HELLO);
         assertThat(ServerSessions.kindOf(Unproven.message())).isEqualTo(MessageKind.UNPROVEN);
         assertThat(ServerSessions.kindOf(ByteBuffer.allocate(0))).isNull();

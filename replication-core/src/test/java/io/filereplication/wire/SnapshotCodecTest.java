@@ -37,7 +37,7 @@ class SnapshotCodecTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("questions")
-    void aQuestionArrivesAsItWasAsked(String name, SnapshotId needed) throws WireException {
+    void aRequestArrivesWithItsLease(String name, SnapshotId needed) throws WireException {
         Wired wired = new Wired();
         ProvenRequest heard =
                 wired.server.open(wired.connect().snapshots(needed).message());
@@ -47,22 +47,22 @@ class SnapshotCodecTest {
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 16})
-    void anAnswerArrivesWithAllOffers(int offers) throws WireException {
+    void aResponseArrivesWithAllOffers(int offers) throws WireException {
         List<SnapshotOffer> sent = MAX_OFFERS.subList(0, offers);
-        ClientSession.Request request = question();
+        ClientSession.Request request = snapshotsRequest();
         assertThat(Wired.read(request.response(), List.of(Wired.copy(sealer().offered(sent)))))
                 .containsExactly(new ResponseMessage.Offered(sent));
         assertThat(request.response().isOver()).isTrue();
     }
 
     @Test
-    void noServerCanOfferTooMany() {
+    void moreThanSixteenOffersCannotBeEncoded() {
         List<SnapshotOffer> tooMany =
                 LongStream.range(0, 17).mapToObj(SnapshotCodecTest::offer).toList();
         assertThatThrownBy(() -> sealer().offered(tooMany)).hasMessageContaining("17 snapshots");
     }
 
-    private static ClientSession.Request question() {
+    private static ClientSession.Request snapshotsRequest() {
         return Wired.session(1, ID, Wired.keys(10)).snapshots(null);
     }
 
@@ -82,7 +82,7 @@ class SnapshotCodecTest {
         };
     }
 
-    static Stream<Arguments> senselessAnswers() {
+    static Stream<Arguments> malformedResponses() {
         int offer = Protocol.RESPONSE_HEADER_BYTES + 1;
         return Stream.of(
                 Arguments.of("about a file", set(7, 0)),
@@ -100,30 +100,30 @@ class SnapshotCodecTest {
 
     /** A member that has the keys sends an answer that makes no sense. */
     @ParameterizedTest(name = "{0}")
-    @MethodSource("senselessAnswers")
-    void anAnswerThatMakesNoSenseIsRefused(String name, Edit edit) {
+    @MethodSource("malformedResponses")
+    void aMalformedResponseIsRejected(String name, Edit edit) {
         byte[] honest = Wired.copy(sealer().offered(MAX_OFFERS.subList(0, 2)));
         byte[] edited = edit.of(Arrays.copyOf(honest, honest.length - Protocol.TAG_BYTES));
         byte[] authentic = Wired.tagged(MessageKind.OFFERED, edited);
 
-        assertThatThrownBy(() -> Wired.read(question().response(), List.of(authentic)))
+        assertThatThrownBy(() -> Wired.read(snapshotsRequest().response(), List.of(authentic)))
                 .is(Wired.ofKind(Kind.MALFORMED));
     }
 
     @Test
-    void everyFlippedBitOfAnAnswerIsRefused() {
+    void everyFlippedBitOfAResponseIsRejected() {
         byte[] honest = Wired.copy(sealer().offered(MAX_OFFERS.subList(0, 2)));
         for (int bit = 0; bit < honest.length * 8; bit++) {
             byte[] flipped = honest.clone();
             flipped[bit / 8] ^= (byte) (1 << bit % 8);
-            assertThatThrownBy(() -> Wired.read(question().response(), List.of(flipped)))
+            assertThatThrownBy(() -> Wired.read(snapshotsRequest().response(), List.of(flipped)))
                     .isInstanceOf(WireException.class);
         }
     }
 
     /** Otherwise a server could end a transfer with such a message. */
     @Test
-    void offersAnswerNoOtherRequest() {
+    void offersInResponseToAFileRequestAreMalformed() {
         byte[] offers = Wired.copy(sealer().offered(MAX_OFFERS));
         ResponseReader ofBytes = Wired.reader(1, Wired.TWO_FILES);
         assertThatThrownBy(() -> Wired.read(ofBytes, List.of(offers))).is(Wired.ofKind(Kind.MALFORMED));

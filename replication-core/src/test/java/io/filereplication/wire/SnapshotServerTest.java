@@ -67,7 +67,7 @@ class SnapshotServerTest {
         return handshake.complete(serve(to, handshake.hello()).get(0));
     }
 
-    private static List<ResponseMessage> ask(FileServer server, ClientSession.Request request)
+    private static List<ResponseMessage> exchange(FileServer server, ClientSession.Request request)
             throws IOException, WireException {
         List<ResponseMessage> heard = Wired.read(
                 request.response(),
@@ -81,14 +81,14 @@ class SnapshotServerTest {
     }
 
     @Test
-    void aMemberHearsWhatIsOfferedAndTheSourceHearsWhatItNeeds() throws Exception {
+    void aMemberReceivesTheOffersAndTheSourceReceivesItsLease() throws Exception {
         snapshots.offers.addAll(List.of(offer(200), offer(120)));
         ClientSession session = connect(server, CLIENT);
 
-        assertThat(ask(server, session.snapshots(NEEDED)))
+        assertThat(exchange(server, session.snapshots(NEEDED)))
                 .containsExactly(new ResponseMessage.Offered(List.of(offer(200), offer(120))));
         snapshots.offers.clear();
-        assertThat(ask(server, session.snapshots(null))).containsExactly(new ResponseMessage.Offered(List.of()));
+        assertThat(exchange(server, session.snapshots(null))).containsExactly(new ResponseMessage.Offered(List.of()));
 
         assertThat(snapshots.questions)
                 .containsExactly(
@@ -96,21 +96,21 @@ class SnapshotServerTest {
     }
 
     @Test
-    void ofTooManySnapshotsTheNewestAreOffered() throws Exception {
+    void onlyTheNewestSixteenSnapshotsAreOffered() throws Exception {
         LongStream.range(0, 20).forEach(i -> snapshots.offers.add(offer(100 - i)));
-        assertThat(ask(server, connect(server, CLIENT).snapshots(null)))
+        assertThat(exchange(server, connect(server, CLIENT).snapshots(null)))
                 .containsExactly(new ResponseMessage.Offered(snapshots.offers.subList(0, 16)));
     }
 
     @Test
-    void aStrangerHearsNothingAndKeepsNothing() throws Exception {
+    void aNonMemberGetsNoOfferFileOrLease() throws Exception {
         snapshots.offers.add(offer(200));
         FileEntry file = snapshots.put("f", SampleFiles.content(1, 10));
         ClientSession session = connect(server, NodeId.of("stranger"));
 
         List<ResponseMessage> refused = List.of(new ResponseMessage.AllRejected(RefusalCode.NOT_MEMBER));
-        assertThat(ask(server, session.snapshots(NEEDED))).isEqualTo(refused);
-        assertThat(ask(server, session.request(List.of(WantedRange.of(file, 0, 10)))))
+        assertThat(exchange(server, session.snapshots(NEEDED))).isEqualTo(refused);
+        assertThat(exchange(server, session.request(List.of(WantedRange.of(file, 0, 10)))))
                 .isEqualTo(refused);
         assertThat(snapshots.questions).isEmpty();
     }
@@ -123,12 +123,12 @@ class SnapshotServerTest {
         ClientSession session = connect(server, CLIENT);
         for (String label : List.of("000012.sst", "another/label")) {
             WantedRange wanted = new WantedRange(FilePath.of(label), stored.sha256(), 100, 0, 100, false);
-            List<ResponseMessage> answer = ask(server, session.request(List.of(wanted)));
+            List<ResponseMessage> answer = exchange(server, session.request(List.of(wanted)));
             assertThat(answer).hasSize(3);
             assertThat(((ResponseMessage.Frame) answer.get(1)).data()).containsExactly(ByteBuffer.wrap(content));
         }
         WantedRange longer = new WantedRange(FilePath.of("f"), stored.sha256(), 101, 0, 101, false);
-        assertThat(ask(server, session.request(List.of(longer))))
+        assertThat(exchange(server, session.request(List.of(longer))))
                 .containsExactly(
                         new ResponseMessage.Rejected(0, RefusalCode.FILE_NOT_HERE), new ResponseMessage.Trailer());
     }
@@ -138,23 +138,24 @@ class SnapshotServerTest {
         byte[] content = SampleFiles.content(1, 100);
         FileEntry file = snapshots.put("f", content);
         ClientSession session = connect(server, CLIENT);
-        assertThat(ask(server, session.request(List.of(WantedRange.badCopy(file)))))
+        assertThat(exchange(server, session.request(List.of(WantedRange.badCopy(file)))))
                 .hasSize(2);
 
-        assertThat(ask(server, session.request(List.of(WantedRange.of(file, 0, 100)))))
+        assertThat(exchange(server, session.request(List.of(WantedRange.of(file, 0, 100)))))
                 .containsExactly(new ResponseMessage.Rejected(0, RefusalCode.BUSY), new ResponseMessage.Trailer());
         snapshots.verified(content);
-        assertThat(ask(server, session.request(List.of(WantedRange.of(file, 0, 100)))))
+        assertThat(exchange(server, session.request(List.of(WantedRange.of(file, 0, 100)))))
                 .hasSize(3);
     }
 
     @Test
-    void eachServerRefusesTheQuestionsOfTheOther() throws Exception {
+    void fileAndSnapshotServersRejectEachOthersRequests() throws Exception {
         List<ResponseMessage> refused = List.of(new ResponseMessage.AllRejected(RefusalCode.MALFORMED));
         FileToHold file = new FileToHold(FilePath.of("f"), Sha256.OF_EMPTY, 0, Attributes.NONE);
 
-        assertThat(ask(server, connect(server, CLIENT).hold(List.of(file)))).isEqualTo(refused);
-        assertThat(ask(node.server(), connect(node.server(), CLIENT).snapshots(NEEDED)))
+        assertThat(exchange(server, connect(server, CLIENT).hold(List.of(file))))
+                .isEqualTo(refused);
+        assertThat(exchange(node.server(), connect(node.server(), CLIENT).snapshots(NEEDED)))
                 .isEqualTo(refused);
 
         assertThat(server.stats().refusals()).containsExactly(Map.entry(RefusalCode.MALFORMED, 1L));
@@ -174,15 +175,15 @@ class SnapshotServerTest {
         "a byte too few, 0, 01 0000000000000003 00000000000000",
         "nothing, 0, ''"
     })
-    void aQuestionThatMakesNoSenseIsRefused(String name, int count, String body) throws Exception {
+    void aMalformedRequestIsRejected(String name, int count, String body) throws Exception {
         RawRequest member = new RawRequest(server, SERVER, random);
         byte[] honest = HexFormat.of().parseHex("0100000000000000030000000000000078");
-        assertThat(member.answerToQuestion(0, honest)).isEqualTo(new ResponseMessage.Offered(List.of()));
+        assertThat(member.responseToSnapshotsRequest(0, honest)).isEqualTo(new ResponseMessage.Offered(List.of()));
 
-        assertThat(member.answerToQuestion(count, HexFormat.of().parseHex(body.replace(" ", ""))))
+        assertThat(member.responseToSnapshotsRequest(count, HexFormat.of().parseHex(body.replace(" ", ""))))
                 .isEqualTo(new ResponseMessage.AllRejected(RefusalCode.MALFORMED));
 
         assertThat(snapshots.questions).hasSize(1);
-        assertThat(member.answerToQuestion(0, honest)).isEqualTo(new ResponseMessage.Offered(List.of()));
+        assertThat(member.responseToSnapshotsRequest(0, honest)).isEqualTo(new ResponseMessage.Offered(List.of()));
     }
 }

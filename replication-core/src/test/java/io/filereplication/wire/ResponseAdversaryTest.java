@@ -20,7 +20,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * An attacker between the nodes changes one of the six messages in an answer: acknowledgement, frame, wait,
  * acknowledgement, frame, trailer. The client accepts the messages before the attack and refuses the changed one.
  */
-class AnswerAdversaryTest {
+class ResponseAdversaryTest {
     private static final long COUNTER = 3;
     /** Size of each kind of message, without the data of a frame. */
     private static final Map<MessageKind, Integer> BYTES = Map.of(
@@ -30,12 +30,12 @@ class AnswerAdversaryTest {
             MessageKind.WAIT, 72,
             MessageKind.TRAILER, 80);
 
-    private static void assertRefusedAt(int index, List<byte[]> packets, ProofFailure reason) throws WireException {
+    private static void assertRejectedAt(int index, List<byte[]> packets, ProofFailure reason) throws WireException {
         Kind type = reason == ProofFailure.MALFORMED ? Kind.MALFORMED : Kind.FORGED;
-        assertRefusedAt(index, packets, type, reason);
+        assertRejectedAt(index, packets, type, reason);
     }
 
-    private static void assertRefusedAt(int index, List<byte[]> packets, Kind type, ProofFailure reason)
+    private static void assertRejectedAt(int index, List<byte[]> packets, Kind type, ProofFailure reason)
             throws WireException {
         assertThat(Wired.read(Wired.reader(COUNTER, Wired.TWO_FILES), Wired.answer(COUNTER)))
                 .hasSize(6);
@@ -51,7 +51,7 @@ class AnswerAdversaryTest {
     }
 
     @Test
-    void anHonestAnswerIsReadInAnyPackets() throws WireException {
+    void aValidResponseIsReadFromASinglePacket() throws WireException {
         ByteArrayOutputStream joined = new ByteArrayOutputStream();
         Wired.answer(COUNTER).forEach(joined::writeBytes);
         List<ResponseMessage> messages =
@@ -68,7 +68,7 @@ class AnswerAdversaryTest {
     }
 
     @Test
-    void aPacketMayBeCutAnywhereIntoBuffers() throws WireException {
+    void aPacketMayBeSplitIntoBuffersAnywhere() throws WireException {
         ByteArrayOutputStream joined = new ByteArrayOutputStream();
         Wired.answer(COUNTER).forEach(joined::writeBytes);
         byte[] all = joined.toByteArray();
@@ -91,14 +91,14 @@ class AnswerAdversaryTest {
      */
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4, 5})
-    void everyFlippedBitIsRefusedAtItsMessage(int index) throws WireException {
+    void everyFlippedBitIsRejectedAtItsMessage(int index) throws WireException {
         byte[] message = Wired.answer(COUNTER).get(index);
         boolean frame = index == 1 || index == 4;
         int covered = frame ? Protocol.FRAME_HEADER_BYTES : message.length;
         for (int bit = 0; bit < covered * 8; bit++) {
             List<byte[]> packets = Wired.answer(COUNTER);
             packets.get(index)[bit / 8] ^= (byte) (1 << bit % 8);
-            assertRefusedAt(index, packets, reasonOf(packets.get(index), bit / 8));
+            assertRejectedAt(index, packets, reasonOf(packets.get(index), bit / 8));
         }
     }
 
@@ -115,58 +115,58 @@ class AnswerAdversaryTest {
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4, 5})
-    void everyTruncationIsRefusedAtItsMessage(int index) throws WireException {
+    void everyTruncationIsRejectedAtItsMessage(int index) throws WireException {
         int length = Wired.answer(COUNTER).get(index).length;
         for (int cut = 1; cut < length; cut++) {
             List<byte[]> packets = Wired.answer(COUNTER);
             packets.set(index, Arrays.copyOf(packets.get(index), cut));
-            assertRefusedAt(index, packets, ProofFailure.MALFORMED);
+            assertRejectedAt(index, packets, ProofFailure.MALFORMED);
         }
     }
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4})
-    void aDroppedMessageIsNoticedAtTheNext(int index) throws WireException {
+    void aDroppedMessageIsDetectedAtTheNextMessage(int index) throws WireException {
         List<byte[]> packets = Wired.answer(COUNTER);
         packets.remove(index);
-        assertRefusedAt(index, packets, ProofFailure.ANSWER_PLACE);
+        assertRejectedAt(index, packets, ProofFailure.ANSWER_PLACE);
     }
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4, 5})
-    void aRepeatedMessageIsRefused(int index) throws WireException {
+    void aRepeatedMessageIsRejected(int index) throws WireException {
         List<byte[]> packets = Wired.answer(COUNTER);
         packets.add(index, packets.get(index));
-        assertRefusedAt(index + 1, packets, ProofFailure.ANSWER_PLACE);
+        assertRejectedAt(index + 1, packets, ProofFailure.ANSWER_PLACE);
     }
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4})
-    void reorderedMessagesAreRefused(int index) throws WireException {
+    void reorderedMessagesAreRejected(int index) throws WireException {
         List<byte[]> packets = Wired.answer(COUNTER);
         packets.add(index, packets.remove(index + 1));
-        assertRefusedAt(index, packets, ProofFailure.ANSWER_PLACE);
+        assertRejectedAt(index, packets, ProofFailure.ANSWER_PLACE);
     }
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 2, 3, 4, 5})
-    void aMessageOfAnotherAnswerIsRefused(int index) throws WireException {
+    void aMessageOfAnotherResponseIsRejected(int index) throws WireException {
         List<byte[]> packets = Wired.answer(COUNTER);
         packets.set(index, Wired.answer(COUNTER + 1).get(index));
-        assertRefusedAt(index, packets, ProofFailure.ANSWER_PLACE);
+        assertRejectedAt(index, packets, ProofFailure.ANSWER_PLACE);
     }
 
     @Test
-    void theUniformRefusalMeansSomethingOnlyAtTheBeginning() throws WireException {
+    void theUniformRejectionIsValidOnlyAsTheFirstMessage() throws WireException {
         byte[] unproven = Wired.copy(Unproven.message());
-        assertRefusedAt(0, List.of(unproven), Kind.SESSION_REJECTED, ProofFailure.MALFORMED);
+        assertRejectedAt(0, List.of(unproven), Kind.SESSION_REJECTED, ProofFailure.MALFORMED);
         List<byte[]> packets = new ArrayList<>(Wired.answer(COUNTER));
         packets.add(1, unproven);
-        assertRefusedAt(1, packets, ProofFailure.MALFORMED);
+        assertRejectedAt(1, packets, ProofFailure.MALFORMED);
     }
 
     @Test
-    void nothingFollowsTheTrailer() throws WireException {
+    void aMessageAfterTheTrailerIsRejected() throws WireException {
         List<byte[]> packets = Wired.answer(COUNTER);
         ResponseSealer sealer = Wired.sealer(COUNTER);
         ByteBuffer out = ByteBuffer.allocate(2_000);
@@ -175,11 +175,11 @@ class AnswerAdversaryTest {
             sealer.waiting(out);
         }
         packets.add(Wired.copy(out.flip()));
-        assertRefusedAt(6, packets, ProofFailure.ANSWER_PLACE);
+        assertRejectedAt(6, packets, ProofFailure.ANSWER_PLACE);
     }
 
     @Test
-    void anAuthenticPeerCannotBreakTheOrderOfAnAnswer() throws WireException {
+    void anAuthenticPeerCannotBreakTheOrderOfAResponse() throws WireException {
         ByteBuffer out = ByteBuffer.allocate(2_000);
         ResponseSealer early = Wired.sealer(COUNTER);
         early.trailer(out);
@@ -215,11 +215,11 @@ class AnswerAdversaryTest {
     }
 
     private static void assertMalformed(ByteBuffer messages) throws WireException {
-        assertRefusedAt(0, List.of(Wired.copy(messages.flip())), ProofFailure.MALFORMED);
+        assertRejectedAt(0, List.of(Wired.copy(messages.flip())), ProofFailure.MALFORMED);
     }
 
     @Test
-    void aFileMayBeRefusedOnTheWay() throws WireException {
+    void aFileMayBeRejectedAfterItsAcknowledgement() throws WireException {
         ByteBuffer out = ByteBuffer.allocate(2_000);
         ResponseSealer sealer = Wired.sealer(COUNTER);
         sealer.acknowledgement(out, 0, 0, 10, Sha256.OF_EMPTY);
@@ -238,7 +238,7 @@ class AnswerAdversaryTest {
     }
 
     @Test
-    void aReasonOfANewerBuildIsARefusalAllTheSame() throws WireException {
+    void knownRejectionCodesAreDecodedAndUnknownOnesAreNull() throws WireException {
         assertThat(RefusalCode.of(0)).isNull();
         assertThat(RefusalCode.of(10)).isNull();
         assertThat(RefusalCode.of(65_535)).isNull();

@@ -11,11 +11,11 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Each message of an answer has exactly one valid encoding. Others are refused, even with a valid tag. */
-class AnswerFormTest {
+class ResponseFormatTest {
     private static final long COUNTER = 3;
 
     /** Reads an answer that refuses its only item, and returns the message after the refusal. */
-    private static ResponseMessage afterARefusal(MessageKind kind, int item, byte[] body) throws WireException {
+    private static ResponseMessage afterARejection(MessageKind kind, int item, byte[] body) throws WireException {
         ByteBuffer out = ByteBuffer.allocate(500);
         Wired.sealer(COUNTER).refusal(out, 0, RefusalCode.BUSY);
         int start = out.position();
@@ -29,26 +29,27 @@ class AnswerFormTest {
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 255, 256, 0x7fff, 0x8000, 0xfffe})
-    void aWaitConcernsNoFile(int item) throws WireException {
+    void aWaitMessageWithAFileIndexIsMalformed(int item) throws WireException {
         byte[] nothing = {};
-        assertThat(afterARefusal(MessageKind.WAIT, 0xffff, nothing)).isEqualTo(new ResponseMessage.Wait());
-        assertThatThrownBy(() -> afterARefusal(MessageKind.WAIT, item, nothing)).is(Wired.ofKind(Kind.MALFORMED));
+        assertThat(afterARejection(MessageKind.WAIT, 0xffff, nothing)).isEqualTo(new ResponseMessage.Wait());
+        assertThatThrownBy(() -> afterARejection(MessageKind.WAIT, item, nothing))
+                .is(Wired.ofKind(Kind.MALFORMED));
     }
 
     @ParameterizedTest
     @ValueSource(ints = {0, 1, 255, 256, 0x7fff, 0x8000, 0xfffe})
-    void aTrailerConcernsNoFile(int item) throws WireException {
+    void aTrailerWithAFileIndexIsMalformed(int item) throws WireException {
         byte[] noBytes = new byte[8];
-        assertThat(afterARefusal(MessageKind.TRAILER, 0xffff, noBytes)).isEqualTo(new ResponseMessage.Trailer());
-        assertThatThrownBy(() -> afterARefusal(MessageKind.TRAILER, item, noBytes))
+        assertThat(afterARejection(MessageKind.TRAILER, 0xffff, noBytes)).isEqualTo(new ResponseMessage.Trailer());
+        assertThatThrownBy(() -> afterARejection(MessageKind.TRAILER, item, noBytes))
                 .is(Wired.ofKind(Kind.MALFORMED));
     }
 
     /** A request can be refused as a whole only before its first file is answered. */
     @Test
-    void aRequestIsNotRefusedAsAWholeAfterAFile() throws WireException {
+    void aRejectionOfTheEntireRequestIsMalformedAfterTheFirstFile() throws WireException {
         byte[] busy = {0, 4};
-        assertThatThrownBy(() -> afterARefusal(MessageKind.REFUSAL, 0xffff, busy))
+        assertThatThrownBy(() -> afterARejection(MessageKind.REFUSAL, 0xffff, busy))
                 .is(Wired.ofKind(Kind.MALFORMED));
     }
 }

@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Attacks on a complete server node by an outsider who does not know the secret, repeats recorded messages, and never
  * reads answers. Honest requests succeed before and after each attack, and nothing is left.
  */
-class UnreadAnswersTest extends ServerAdversaryFixture {
+class UnreadResponsesTest extends ServerAdversaryFixture {
     private static final byte[] NOISE = {1, 2, 3};
 
     private interface Step {
@@ -58,7 +58,7 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
 
     /** Messages that can be repeated without limit take no permits from new hellos. */
     @Test
-    void aHelloIsAnsweredWhileAnOutsiderHoldsEveryPlaceThatHeCanHaveAgainAndAgain() throws Exception {
+    void aHandshakeSucceedsWhileAnOutsiderHoldsAllPermitsForNoiseAndReplays() throws Exception {
         State state = state();
         ClientHandshake overheard = handshake();
         List<ByteBuffer> itsAnswer = serve(Wired.copy(overheard.hello()));
@@ -70,7 +70,7 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
         whileUnread(flood, () -> {
             within.add(node.capacity.usage());
             connectAnew();
-            askHonestly();
+            assertValidRequestIsServed();
         });
 
         assertThat(within.get(0).unprovenAnswers()).isEqualTo(ServeCapacity.MAX_UNPROVEN_ANSWERS);
@@ -79,13 +79,13 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
         assertThat(node.server().stats().unanswered())
                 .isEqualTo(flood.size() - ServeCapacity.MAX_UNPROVEN_ANSWERS - ServeCapacity.MAX_SESSIONLESS_ANSWERS);
         session = overheard.complete(itsAnswer.get(0));
-        askHonestly();
+        assertValidRequestIsServed();
         assertAllIsAsIn(state);
     }
 
     /** Each recorded hello can take a permit only once. A hello that got no permit is used up, too. */
     @Test
-    void recordedHellosTakeThePlacesOfHellosOnce() throws Exception {
+    void replayedHellosTakeHandshakePermitsOnlyOnce() throws Exception {
         State state = state();
         List<byte[]> recorded = new ArrayList<>();
         for (int i = 0; i < ServeCapacity.MAX_UNPROVEN_ANSWERS; i++) {
@@ -105,7 +105,7 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
         whileUnread(recorded, () -> {
             within.add(node.capacity.usage());
             connectAnew();
-            askHonestly();
+            assertValidRequestIsServed();
         });
 
         assertThat(within.get(1).helloAnswers()).isZero();
@@ -117,21 +117,21 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
 
     /** A hello without a common version can be repeated, so its answer takes no permit from other hellos. */
     @Test
-    void aHelloIsAnsweredWhileThoseWithoutACommonVersionAreNotRead() throws Exception {
+    void aHandshakeSucceedsWhileResponsesToIncompatibleHellosAreUnread() throws Exception {
         State state = state();
         byte[] newer = Wired.copy(new ClientHandshake(ServingNode.credentials(CLIENT), SERVER, random, 3, 4).hello());
 
         whileUnread(times(10, newer), () -> {
             assertThat(node.capacity.usage().helloAnswers()).isZero();
             connectAnew();
-            askHonestly();
+            assertValidRequestIsServed();
         });
 
         assertAllIsAsIn(state);
     }
 
     private interface Attack {
-        void sendTo(UnreadAnswersTest at, AnswerChannel unread) throws IOException;
+        void sendTo(UnreadResponsesTest at, AnswerChannel unread) throws IOException;
     }
 
     static Stream<Arguments> ofOutsiders() {
@@ -151,7 +151,7 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
     /** The server waits less for an outsider than for a member that reads a file. */
     @ParameterizedTest(name = "{0}")
     @MethodSource("ofOutsiders")
-    void anOutsiderThatReadsNothingIsGivenUpAfterThreeSeconds(String name, Attack attack) {
+    void anUnreadResponseToAnOutsiderTimesOutAfterThreeSeconds(String name, Attack attack) {
         State state = state();
         long begun = scheduler.nanoTime();
 
@@ -167,7 +167,7 @@ class UnreadAnswersTest extends ServerAdversaryFixture {
 
     /** A refusal can queue behind a file for the same member, so the server waits as long as for the file. */
     @Test
-    void aMembersRefusalIsWaitedForAsLongAsAnyAnswerOfAMember() {
+    void anUnreadRejectionToAMemberTimesOutAfterThirtySeconds() {
         State state = state();
         node.server().pause();
         byte[] request = Wired.copy(session.request(List.of(wanted())).message());
