@@ -20,10 +20,12 @@ import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three real nodes fetch a large content once, whatever paths it gets. */
+@Tag("slow")
 class ContentIT {
     private static final byte[] LARGE = new byte[(1 << 20) + 17];
 

@@ -6,10 +6,12 @@ import static org.awaitility.Awaitility.await;
 
 import java.io.IOException;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A member that dies ends each wait of a test with its own error, instead of a timeout. */
+@Tag("slow")
 class DeathIT {
     @TempDir
     Path home;

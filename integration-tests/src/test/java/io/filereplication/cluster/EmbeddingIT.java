@@ -36,12 +36,14 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A node inside an application whose callbacks block, call the API, throw errors, or close the node. */
 @Timeout(120)
+@Tag("slow")
 class EmbeddingIT {
     /** More than the number of threads in any pool of a node. */
     private static final int MANY = 16;

@@ -30,6 +30,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A new node joins a running cluster. */
 @Timeout(180)
+@Tag("slow")
 class JoinIT {
     @TempDir
     private Path directory;
@@ -68,7 +69,6 @@ class JoinIT {
     }
 
     @Test
-    @Tag("slow")
     void aNodeThatDiedWhileItWasAddedBlocksNoLaterChangeOfABusyGroup() throws Exception {
         cluster.start();
         cluster.put(1, "a", new byte[1]);

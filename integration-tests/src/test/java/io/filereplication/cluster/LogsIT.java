@@ -31,6 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The application log has one line for each change of state and none for single files. Each line names its node. */
+@Tag("slow")
 class LogsIT {
     /** A line of slf4j's simple logger. The logger looks up {@link System#err} for each line. */
     private static final Pattern LINE =
@@ -74,7 +75,6 @@ class LogsIT {
     }
 
     @Test
-    @Tag("slow")
     void aPeerThatGoesAndComesBackIsAFewLinesHoweverManyFilesWait() throws Exception {
         cluster.stop(1);
         written.reset();

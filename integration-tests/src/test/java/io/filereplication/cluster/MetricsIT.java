@@ -15,10 +15,12 @@ import org.apache.ratis.metrics.MetricRegistries;
 import org.apache.ratis.metrics.MetricRegistryInfo;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** JMX shows the metrics of a real cluster, and none of a stopped node. */
+@Tag("slow")
 class MetricsIT {
     private static final MBeanServer BEANS = ManagementFactory.getPlatformMBeanServer();
     private static final int SIZE = (3 << 20) + 17;

@@ -16,10 +16,12 @@ import java.util.Random;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Operations on a running node: pause, bandwidth limits, drain, snapshots. */
+@Tag("slow")
 class OperatingIT {
     private static final int MIB = 1 << 20;
     private static final FilePath FILE = FilePath.of("file");

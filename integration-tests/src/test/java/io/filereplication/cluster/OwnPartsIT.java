@@ -26,10 +26,12 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** An application's own filter, resolver and listener. */
+@Tag("slow")
 class OwnPartsIT {
     @TempDir
     Path directory;

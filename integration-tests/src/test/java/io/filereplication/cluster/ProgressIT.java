@@ -27,6 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Writes resume although a member or a connection that has stopped advancing still replies to heartbeats. */
+@Tag("slow")
 class ProgressIT {
     @TempDir
     Path directory;
@@ -113,7 +114,6 @@ class ProgressIT {
     }
 
     @Test
-    @Tag("slow")
     void connectionsThatAFirewallHasForgottenAreReplaced() throws Exception {
         List<FaultyProxy> firewall = new ArrayList<>();
         for (Member member : cluster.members()) {

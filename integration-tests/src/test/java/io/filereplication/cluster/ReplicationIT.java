@@ -51,6 +51,7 @@ class ReplicationIT {
     }
 
     @Test
+    @Tag("slow")
     void anUpdateReplacesAndADeleteRemovesOnEveryNode() throws Exception {
         cluster.start();
         put(1, "a/updated", 2 * MIB);
@@ -66,6 +67,7 @@ class ReplicationIT {
     }
 
     @Test
+    @Tag("slow")
     void aRestartedNodeReplaysItsLogAndPullsOnlyWhatItLacks() throws Exception {
         cluster.start();
         put(1, "before", MIB + 1);
@@ -82,6 +84,7 @@ class ReplicationIT {
     }
 
     @Test
+    @Tag("slow")
     void aDeadOriginIsReplacedByWhoeverHoldsTheFile() throws Exception {
         cluster.start();
         // In Ratis, a member with an empty log cannot vote. Node 3 needs an entry to vote later.
@@ -102,6 +105,7 @@ class ReplicationIT {
     }
 
     @Test
+    @Tag("slow")
     void anInstalledSnapshotIsCaughtUpWithByAScan() throws Exception {
         cluster.start();
         put(1, "early", 100);
@@ -124,6 +128,7 @@ class ReplicationIT {
     }
 
     @Test
+    @Tag("slow")
     void aLostDiskIsFilledAgain() throws Exception {
         cluster.start();
         put(1, "one", MIB);
@@ -155,6 +160,7 @@ class ReplicationIT {
     }
 
     @Test
+    @Tag("slow")
     void whoDoesNotKnowTheSecretGetsNothing() throws Exception {
         byte[] wrong = "another secret of more than 32 bytes, which is wrong".getBytes(StandardCharsets.UTF_8);
         cluster.customize(3, node -> node.setSecrets(ClusterSecrets.of("test", wrong)));

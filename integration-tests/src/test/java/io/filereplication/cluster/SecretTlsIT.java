@@ -22,6 +22,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** TLS from the secret, on real nodes in one JVM. {@link SecurityIT} rotates the secret. */
+@Tag("slow")
 class SecretTlsIT {
     @TempDir
     Path directory;
@@ -64,7 +65,6 @@ class SecretTlsIT {
     }
 
     @Test
-    @Tag("slow")
     void aPlainClusterSwitchesNodeByNodeAndNamesTheMembersThatDiffer() throws Exception {
         Map<String, byte[]> expected = new TreeMap<>(Map.of("plain", new byte[] {1}, "tls", new byte[] {2}));
         try (TestCluster cluster = new TestCluster(directory, 3).holdingMajority()) {

@@ -43,6 +43,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** TLS with a private certificate authority, and rotation of secrets, on three real nodes in one JVM. */
+@Tag("slow")
 class SecurityIT {
     /** Each side of an HTTP/2 connection first sends a SETTINGS frame. See RFC 9113, section 6.5. */
     private static final int SETTINGS = 4;
@@ -82,7 +83,6 @@ class SecurityIT {
      * SECURITY.md.
      */
     @Test
-    @Tag("slow")
     void whoHasNotTheRightCertificateIsRefusedAtRaftsPortAndGetsNoFile() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", STRANGER);
         cluster.customize(1, node -> node.setParameters(certificates.mutualTls("n1")));
@@ -113,7 +113,6 @@ class SecurityIT {
 
     /** The data stream ports use one-way TLS, in which only servers have certificates. The Raft ports use no TLS. */
     @Test
-    @Tag("slow")
     void replicatesOverTlsAtTheDataStreamPortAlone() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         for (int i = 1; i <= 3; i++) {
@@ -139,7 +138,6 @@ class SecurityIT {
      * ask the client for a certificate there, so the secret authenticates the client.
      */
     @Test
-    @Tag("slow")
     void atTheDataStreamPortTheServerNeedsItsCertificateAndTheClientTheSecret() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         for (int i = 1; i <= 3; i++) {

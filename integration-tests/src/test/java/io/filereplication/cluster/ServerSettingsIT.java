@@ -61,6 +61,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * that are rejected.
  */
 @Timeout(300)
+@Tag("slow")
 class ServerSettingsIT {
     @TempDir
     Path directory;
@@ -229,7 +230,6 @@ class ServerSettingsIT {
     }
 
     @ParameterizedTest
-    @Tag("slow")
     @CsvSource({
         "client admin, ''",
         "default client admin, ''",
@@ -245,7 +245,6 @@ class ServerSettingsIT {
     }
 
     @Test
-    @Tag("slow")
     void theSettingsOfTheGroupNamePortsThatItsConfigurationLacks() throws Exception {
         ownPorts = "client admin";
         groupHasOwnPorts = false;
@@ -253,7 +252,6 @@ class ServerSettingsIT {
     }
 
     @Test
-    @Tag("slow")
     void otherSettingsOfTheLogAndOfTheTransports() throws Exception {
         Map.ofEntries(
                         Map.entry("raft.server.storage.free-space.min", "1MB"),
@@ -291,7 +289,6 @@ class ServerSettingsIT {
 
     /** The warning about a data stream without TLS gives this advice. */
     @Test
-    @Tag("slow")
     void theDataStreamCanUseTheTlsOfGrpc() throws Exception {
         useTls("default stream");
         assertFilesWork();
@@ -312,7 +309,6 @@ class ServerSettingsIT {
     }
 
     @Test
-    @Tag("slow")
     void onlyOneMemberHasClientAndAdminPorts() throws Exception {
         ownPorts = "client admin";
         peerChange = (id, peer) -> {
@@ -397,7 +393,6 @@ class ServerSettingsIT {
 
     /** Only n1 can win an election. The longest log would have the same effect as its priority. */
     @Test
-    @Tag("slow")
     void aLeaderThatHadLostItsQuorumCampaignsAgainDespiteAnEndlessWait() throws Exception {
         properties.set(RaftServerConfigKeys.LeaderElection.LEADER_STEP_DOWN_WAIT_TIME_KEY, Long.MAX_VALUE + "ms");
         peerChange = (id, peer) -> peer.setPriority(id.equals("n1") ? 1 : 0);
@@ -414,7 +409,6 @@ class ServerSettingsIT {
     }
 
     @Test
-    @Tag("slow")
     void aMemberThatIsDownStopsNoPutDespiteALimitOfItsGap() throws Exception {
         properties.set(RaftServerConfigKeys.Write.FOLLOWER_GAP_RATIO_MAX_KEY, "0.0005"); // two entries
         try (TestCluster cluster = cluster(3)) {
@@ -470,7 +464,6 @@ class ServerSettingsIT {
     }
 
     @Test
-    @Tag("slow")
     void oneOfThreeVotersGetsTheEntriesAfterADamagedOneAgain() throws Exception {
         try (TestCluster cluster = cluster(3)) {
             damageLogWithWarnAndReturn(cluster);
@@ -484,7 +477,6 @@ class ServerSettingsIT {
 
     /** Ratis would close the group, or reject the entry for ever. */
     @ParameterizedTest
-    @Tag("slow")
     @CsvSource({"raft.server.log.queue.byte-limit", "raft.server.write.byte-limit"})
     void aChangeThatExceedsALimitOfRatisIsRejected(String limit) throws Exception {
         properties.set(limit, "1MB");

@@ -8,10 +8,12 @@ import java.nio.file.Path;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.ratis.conf.RaftProperties;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Three real nodes, of which the second is at another site. */
+@Tag("slow")
 class SitesIT {
     private static final int FILE_BYTES = 1_100_000;
 

@@ -8,10 +8,12 @@ import io.filereplication.cluster.Commands;
 import io.filereplication.disk.LocalDisk;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A refused second opening in the same process must not release the lock on a storage root. */
+@Tag("slow")
 class StorageLockIT {
     @TempDir
     Path home;

@@ -115,6 +115,7 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
     void getsFilesByARollingRestartAndKeepsThemThroughRestartsAndNewMembers() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");
@@ -202,6 +203,7 @@ class ExistingProgramIT {
     }
 
     @Test
+    @Tag("slow")
     void writesReadsAndReplacesAMemberWithTlsAsTheManualSays() throws Exception {
         ExistingProgram n1 = member("n1");
         ExistingProgram n2 = member("n2");

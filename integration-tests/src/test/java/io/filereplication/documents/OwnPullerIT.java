@@ -17,10 +17,12 @@ import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the example of docs/advanced-embedding.md that opens a puller with its own fetcher and resolver. */
+@Tag("slow")
 class OwnPullerIT {
     @TempDir
     Path directory;

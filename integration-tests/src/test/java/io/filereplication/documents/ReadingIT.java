@@ -39,6 +39,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the commands, the query and the reader of docs/reading.md. */
+@Tag("slow")
 class ReadingIT {
     private static final String VIEWS = "/data/views";
     private static final int COMPACTIONS = 30;
@@ -83,7 +84,6 @@ class ReadingIT {
     }
 
     @Test
-    @Tag("slow")
     void aViewShowsTheFilesOfBeforeAndTheLinkLeadsToTheNewOnes() throws Exception {
         Files.createDirectory(home.resolve("views"));
         try (Commands commands = new Commands(home);

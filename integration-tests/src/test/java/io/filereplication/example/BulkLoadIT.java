@@ -31,6 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
  * ahead.
  */
 @Timeout(300)
+@Tag("slow")
 class BulkLoadIT {
     @TempDir
     Path directory;
@@ -129,7 +130,6 @@ class BulkLoadIT {
     }
 
     @Test
-    @Tag("slow")
     void aFileIsDeletedWhenNoLogHasItsEntryAndSnapshotsReplaceIt() throws Exception {
         FilePath first = load("a=1\nb=1");
         FilePath second = load("b=2");

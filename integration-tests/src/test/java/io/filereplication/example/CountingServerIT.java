@@ -38,6 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The example application: file groups are added to and removed from running servers. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class CountingServerIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final byte[] SECRET = "the secret that the counting servers share".getBytes(StandardCharsets.UTF_8);
@@ -119,7 +120,6 @@ class CountingServerIT {
     }
 
     @Test
-    @Tag("slow")
     void replicatesAfterARestartWithTheGroupsItHad() throws Exception {
         start(2);
         RaftGroupId files = addFiles();
@@ -136,7 +136,6 @@ class CountingServerIT {
     }
 
     @Test
-    @Tag("slow")
     void aGroupThatIsRemovedGivesItsStorageBackAndAnswersNobody() throws Exception {
         start(2);
         RaftGroupId gone = addFiles();
@@ -194,7 +193,6 @@ class CountingServerIT {
     /** Also removes the group from its leader. The other members elect a new leader, and puts find that leader. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    @Tag("slow")
     void aGroupThatWasRemovedCanBeAddedAgain(boolean whereItIsLed) throws Exception {
         start(3);
         RaftGroupId files = addFiles();
@@ -228,7 +226,6 @@ class CountingServerIT {
     }
 
     @Test
-    @Tag("slow")
     void refusesAGroupTwiceAndStorageInsideAnothers() throws Exception {
         start(1);
         RaftGroupId files = addFiles();
@@ -252,7 +249,6 @@ class CountingServerIT {
 
     /** Server first, plugin first, twice, and before the start. */
     @Test
-    @Tag("slow")
     void closesInAnyOrder() throws Exception {
         start(1);
         RaftGroupId files = addFiles();

@@ -34,6 +34,7 @@ import org.junit.jupiter.api.io.TempDir;
  * The application's own state machine holds the manifest: one log entry changes the files and the application's state.
  */
 @Timeout(value = 180, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class FilesInsideIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -102,7 +103,6 @@ class FilesInsideIT {
 
     /** The member that was away gets the count and the files from the leader's snapshot, and continues with the log. */
     @Test
-    @Tag("slow")
     void aSnapshotOfTheLeaderBringsTheFilesAndTheApplicationsState() throws Exception {
         group = RaftGroup.valueOf(group.getGroupId(), one, two, three);
         // Small segments, because Ratis can purge only closed ones.

@@ -49,6 +49,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A running program that counts rows is upgraded to {@link FilesInsideStateMachine}, one member after another. */
 @Timeout(300)
+@Tag("slow")
 class MigrationIT {
     @TempDir
     Path directory;
@@ -233,7 +234,6 @@ class MigrationIT {
     }
 
     @Test
-    @Tag("slow")
     void aMemberCanReturnToTheOldProgramBeforeTheFirstEntry() throws Exception {
         cluster.start();
         addRow(1);
@@ -254,7 +254,6 @@ class MigrationIT {
     }
 
     @Test
-    @Tag("slow")
     void theOverrideDoesWithoutAMemberThatIsDown() throws Exception {
         cluster.start();
         addRow(1);
@@ -273,7 +272,6 @@ class MigrationIT {
     }
 
     @Test
-    @Tag("slow")
     void aNewGroupNeedsOnlyAMajority() throws Exception {
         n(1).restart(true);
         n(2).restart(true);

@@ -26,10 +26,12 @@ import org.apache.parquet.io.OutputFile;
 import org.apache.parquet.io.PositionOutputStream;
 import org.apache.parquet.schema.MessageType;
 import org.apache.parquet.schema.MessageTypeParser;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Apache Parquet's writer writes into a change, and DuckDB reads the result on another member. */
+@Tag("slow")
 class ParquetIT {
     private static final MessageType SALES =
             MessageTypeParser.parseMessageType("message sales { required int64 amount; }");

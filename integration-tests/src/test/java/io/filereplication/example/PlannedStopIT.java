@@ -43,6 +43,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A leader that stops hands over, unless its group is the application's own. */
+@Tag("slow")
 class PlannedStopIT {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String START_ELECTION = "RaftServerImpl.startLeaderElection";
@@ -98,7 +99,6 @@ class PlannedStopIT {
 
     /** Ratis holds this lock while it waits for a disk. */
     @Test
-    @Tag("slow")
     void aLeaderWhoseServerHangsStillClosesItsFiles() throws Exception {
         try (Closer closer = new Closer("nodes")) {
             FileReplicationNode leader = awaitLeader(startNodes(closer), FileReplicationNode::server);
@@ -137,7 +137,6 @@ class PlannedStopIT {
     }
 
     @Test
-    @Tag("slow")
     void theLeaderOfAnApplicationsGroupHandsOverOnlyIfItsManifestHasStopped() throws Exception {
         RaftGroupMemberId closed;
         try (Closer closer = new Closer("servers")) {

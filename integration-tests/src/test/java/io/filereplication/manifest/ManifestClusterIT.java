@@ -34,6 +34,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** The manifest in a real cluster: installed snapshots, new leaders, and new or restarted nodes. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class ManifestClusterIT extends ManifestClusterFixture {
     private static final long SNAPSHOT_EVERY = 20;
     /** The test fails if Ratis has not purged its log after this many entries. */
@@ -178,7 +179,6 @@ class ManifestClusterIT extends ManifestClusterFixture {
 
     /** Listeners also get one call for the whole manifest if a running node installs the snapshot. */
     @Test
-    @Tag("slow")
     void aRunningFollowerThatFellBehindGetsASnapshot() throws Exception {
         Member behind = cluster.followers().get(0);
         Member ahead = next(behind);
@@ -194,7 +194,6 @@ class ManifestClusterIT extends ManifestClusterFixture {
     }
 
     @Test
-    @Tag("slow")
     void aNewPeerBeginsWithASnapshot() throws Exception {
         registerUntilPurged(writer(cluster.member(1)), "file-", cluster.running());
         Member fresh = startOutside();
@@ -206,7 +205,6 @@ class ManifestClusterIT extends ManifestClusterFixture {
     }
 
     @Test
-    @Tag("slow")
     void aWipedNodeRejoinsUnderANewId() throws Exception {
         Member lost = cluster.followers().get(0);
         Member kept = next(lost);
@@ -222,7 +220,6 @@ class ManifestClusterIT extends ManifestClusterFixture {
 
     /** Without a leader, the writer repeats an entry until its outcome is known. The entry takes effect once. */
     @Test
-    @Tag("slow")
     void registrationsSurviveChangesOfTheLeader() throws Exception {
         Member own = cluster.followers().get(0);
         Writer writer = ((ManifestMember) own)

@@ -25,6 +25,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Old and new builds in one cluster, and several groups in one server. */
 @Timeout(value = 120, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class ManifestGroupsIT extends ManifestClusterFixture {
 
     /** The newest log format that the next started nodes understand. */
@@ -85,7 +86,6 @@ class ManifestGroupsIT extends ManifestClusterFixture {
     }
 
     @Test
-    @Tag("slow")
     void anOldNodeThatIsSentASnapshotOfTheNewFormatKeepsWhatItHasUntilItsUpgrade() throws Exception {
         build.set(2);
         start(3);

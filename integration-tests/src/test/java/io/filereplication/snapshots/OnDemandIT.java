@@ -23,6 +23,7 @@ import org.junit.jupiter.api.io.TempDir;
  * both ways share.
  */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class OnDemandIT {
     @TempDir
     Path directory;
@@ -33,7 +34,6 @@ class OnDemandIT {
 
     @Test
     @EnabledIfSystemProperty(named = SnapshotCampaignIT.ROUNDS_PROPERTY, matches = ".+")
-    @Tag("slow")
     void oneCheckpointOfAFollowerServesTwoMembersAndIsDeletedAfterwards() throws Exception {
         try (SnapshotCluster cluster = start(5)) {
             List<SnapshotMember> away =
@@ -99,7 +99,6 @@ class OnDemandIT {
     }
 
     @Test
-    @Tag("slow")
     void aCheckpointWithAWrongTermAndAFailedInstallationAreRepeated() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
@@ -124,7 +123,6 @@ class OnDemandIT {
     }
 
     @Test
-    @Tag("slow")
     void anInstallationWithAnUnknownOutcomeStopsTheGroupUntilTheNextStart() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();
@@ -162,7 +160,6 @@ class OnDemandIT {
     /** The other state machine stands for a former version of the application, which is wrapped. */
     @Test
     @EnabledIfSystemProperty(named = SnapshotCampaignIT.ROUNDS_PROPERTY, matches = ".+")
-    @Tag("slow")
     void aMemberThatExpectsSnapshotFilesGetsNoCheckpoint() throws Exception {
         try (SnapshotCluster cluster = start(3)) {
             SnapshotMember away = cluster.followerThatNeedsASnapshot();

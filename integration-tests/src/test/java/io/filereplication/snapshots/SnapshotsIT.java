@@ -28,6 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * upgrade.
  */
 @Timeout(value = 240, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class SnapshotsIT {
     @TempDir
     Path directory;
@@ -48,7 +49,6 @@ class SnapshotsIT {
 
     @ParameterizedTest
     @MethodSource(SnapshotCluster.BOTH_WAYS)
-    @Tag("slow")
     void aNewMemberJoinsWhileWritesGoOn(Store store) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writeUntilPurged(SnapshotCluster.SNAPSHOT_EVERY, cluster.leader());
@@ -63,7 +63,6 @@ class SnapshotsIT {
     }
 
     @Test
-    @Tag("slow")
     void aNewMemberNeedsNoSnapshotIfTheLogIsWhole() throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.controls.skipsSnapshots = true)) {
@@ -78,7 +77,6 @@ class SnapshotsIT {
 
     @ParameterizedTest
     @EnumSource(names = {"ROCKS", "SQLITE"})
-    @Tag("slow")
     void readersSeeTheOldStateUntilTheNewOneIsComplete(Store store) throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory, store).startWith(3)) {
             cluster.writer().write(20);
@@ -97,7 +95,6 @@ class SnapshotsIT {
     }
 
     @Test
-    @Tag("slow")
     void aListenerInstallsASnapshot() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<SnapshotMember> voters = cluster.members();
@@ -124,7 +121,6 @@ class SnapshotsIT {
     /** A rolling upgrade: nobody gets a snapshot from members with the other setting, and nobody is damaged. */
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    @Tag("slow")
     void membersWithDifferentSettingsHeal(boolean othersShip) throws Exception {
         try (SnapshotCluster cluster =
                 new SnapshotCluster(directory).startWith(3, member -> member.ships = othersShip)) {
@@ -147,7 +143,6 @@ class SnapshotsIT {
     }
 
     @Test
-    @Tag("slow")
     void severalGroupsInstallAtTheSameTime() throws Exception {
         try (SnapshotCluster cluster = new SnapshotCluster(directory).startWith(3)) {
             List<RaftGroupId> groups = List.of(cluster.id(), cluster.addGroup(), cluster.addGroup());
@@ -173,7 +168,6 @@ class SnapshotsIT {
     }
 
     @Test
-    @Tag("slow")
     void shipsOverMutualTls() throws Exception {
         TestCertificates certificates = new TestCertificates("n1", "n2", "n3");
         try (SnapshotCluster cluster = new SnapshotCluster(directory)

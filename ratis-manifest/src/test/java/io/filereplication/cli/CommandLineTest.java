@@ -50,10 +50,12 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.UnknownFieldSet;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the commands against a real one-member cluster in this JVM, through the control socket. */
+@Tag("slow")
 class CommandLineTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

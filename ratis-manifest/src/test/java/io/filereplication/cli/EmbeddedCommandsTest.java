@@ -23,12 +23,14 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The runbook's commands on the servers of an application. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class EmbeddedCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
 

@@ -25,6 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
  * capabilities.
  */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs setgid directories, and names that are not UTF-8")
+@Tag("slow")
 class PermissionsTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final Path SETPRIV = Path.of("/usr/bin/setpriv");

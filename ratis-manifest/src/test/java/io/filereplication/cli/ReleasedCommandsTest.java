@@ -28,6 +28,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.gson.JsonElement;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.apache.ratis.thirdparty.com.google.gson.JsonParser;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import picocli.CommandLine;
@@ -38,6 +39,7 @@ import picocli.CommandLine.Model.PositionalParamSpec;
  * Scripts that were written for the released build still work: commands, options, exit codes, JSON fields and HTTP
  * paths.
  */
+@Tag("slow")
 class ReleasedCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 

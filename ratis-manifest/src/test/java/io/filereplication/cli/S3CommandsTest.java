@@ -20,10 +20,12 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Commands and S3 on the same node. */
+@Tag("slow")
 class S3CommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String SECRET = "0123456789abcdefghij";

@@ -31,6 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Brings trees of files into a cluster of one member and out again, through the control socket. */
+@Tag("slow")
 class TreeCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final Path OTHER_DISK = Path.of("/dev/shm");
@@ -271,7 +272,6 @@ class TreeCommandsTest {
     }
 
     @Test
-    @Tag("slow")
     void aLargeTreeIsRegisteredInPlace() throws Exception {
         int files = 10_000;
         for (int i = 0; i < files; i++) {
@@ -372,7 +372,6 @@ class TreeCommandsTest {
     }
 
     @Test
-    @Tag("slow")
     void aBackupOnAnotherDiskCopiesOnlyNewFiles() throws Exception {
         assumeThat(Files.isWritable(OTHER_DISK)
                         && !Files.getFileStore(OTHER_DISK).equals(Files.getFileStore(home)))

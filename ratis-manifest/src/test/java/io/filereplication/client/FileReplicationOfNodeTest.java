@@ -40,6 +40,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The files of a real node. {@link InMemoryFileReplicationTest} expects the same of files in memory. */
+@Tag("slow")
 class FileReplicationOfNodeTest extends FileReplicationContract {
     @TempDir
     static Path directory;
@@ -94,7 +95,6 @@ class FileReplicationOfNodeTest extends FileReplicationContract {
     }
 
     @Test
-    @Tag("slow")
     void leakedLeasesAreAProblemAndCountAsStaleness() throws Exception {
         Members members = node.group().members();
         List<FollowedViews.Lease> leaked = new ArrayList<>();

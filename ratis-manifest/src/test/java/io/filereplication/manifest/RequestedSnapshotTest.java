@@ -23,10 +23,12 @@ import org.apache.ratis.protocol.SnapshotManagementRequest;
 import org.apache.ratis.server.DivisionInfo;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** An operator's request for a snapshot, on a real Ratis server. */
+@Tag("slow")
 final class RequestedSnapshotTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(ManifestFixture.GROUP.value());

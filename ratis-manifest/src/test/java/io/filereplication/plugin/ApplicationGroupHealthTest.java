@@ -48,6 +48,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The manual's advice keeps the application's own group running, and the status says if Ratis has closed it. */
 @Timeout(300)
+@Tag("slow")
 class ApplicationGroupHealthTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
     private static final String CLOSED = "application_group_closed";
@@ -93,7 +94,6 @@ class ApplicationGroupHealthTest {
     }
 
     @Test
-    @Tag("slow")
     void withPurgesTheStartWarnsOfTheMissingPauseAndTheStatusReportsTheClosedGroup() throws Exception {
         settings = FileReplicationConfigKeys::applyRecommended;
         restartTheOnlyMemberTwice();
@@ -111,7 +111,6 @@ class ApplicationGroupHealthTest {
     }
 
     @Test
-    @Tag("slow")
     void shippedSnapshotsNeedNoPause() throws Exception {
         settings = FileReplicationConfigKeys::applyRecommended;
         options = FileReplicationPlugin.Builder::shipSnapshots;
@@ -161,7 +160,6 @@ class ApplicationGroupHealthTest {
     }
 
     @Test
-    @Tag("slow")
     void theClosedGroupOfARemovedFollowerOrLeaderIsNoProblem() throws Exception {
         start(n1, n1.peer());
         start(n2);

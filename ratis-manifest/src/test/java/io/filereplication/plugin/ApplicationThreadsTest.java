@@ -42,6 +42,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The application blocks or interrupts its threads, and the node keeps working for the others. */
+@Tag("slow")
 class ApplicationThreadsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
     private static final FilePath FILE = FilePath.of("bucket/file");
@@ -129,7 +130,6 @@ class ApplicationThreadsTest {
     }
 
     @Test
-    @Tag("slow")
     void theStatusReportsCallbacksThatGetNoThread() throws Exception {
         CompletableFuture<Void> all = blockCallbacks(FILE, entry -> {});
         await().atMost(TIMEOUT)

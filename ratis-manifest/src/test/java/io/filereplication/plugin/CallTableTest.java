@@ -84,6 +84,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * <p>No check depends on speed. Where calls must fail at once, all timeouts are longer than the test. Where they must
  * keep trying, the node's own timeouts are shorter than the caller's.
  */
+@Tag("slow")
 class CallTableTest {
     private static final Duration BOUND = Duration.ofSeconds(90);
     private static final Duration ENDLESS = Duration.ofMinutes(30);
@@ -214,7 +215,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void notBootstrapped() throws Exception {
         state = State.NOT_BOOTSTRAPPED;
         n1 = build(first);
@@ -223,7 +223,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void healthy() throws Exception {
         startGroup(State.HEALTHY);
         callAround(() -> {});
@@ -231,7 +230,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void withoutQuorum() throws Exception {
         startGroup(State.WITHOUT_QUORUM);
         callAround(this::loseQuorum);
@@ -242,7 +240,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void drained() throws Exception {
         startGroup(State.DRAINED);
         callAround(() -> subject.group().drain(Duration.ZERO));
@@ -253,7 +250,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void removedFromTheGroup() throws Exception {
         startGroup(State.REMOVED);
         callAround(() -> {
@@ -273,7 +269,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void applicationGroupRemoved() throws Exception {
         startGroup(State.GROUP_REMOVED);
         callAround(() -> {
@@ -284,7 +279,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void fileGroupRemoved() throws Exception {
         startGroup(State.REMOVED);
         callAround(() -> remove(n1, subject.group().id()));
@@ -300,7 +294,6 @@ class CallTableTest {
 
     /** Each call that needs the log is still waiting when the node closes. */
     @Test
-    @Tag("slow")
     void closedWithoutQuorum() throws Exception {
         startGroup(State.CLOSED);
         loseQuorum();
@@ -309,7 +302,6 @@ class CallTableTest {
 
     /** The calls before this state outlast the node's first server. */
     @Test
-    @Tag("slow")
     void joiningNode() throws Exception {
         state = State.JOINING;
         startNode(node(second, second));
@@ -324,7 +316,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void returningNode() throws Exception {
         state = State.RETURNING;
         FileReplicationNode staying = startNodesAndStopTheFirst();
@@ -338,7 +329,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void neverAdded() throws Exception {
         state = State.NEVER_ADDED;
         startNode(node(second, second));
@@ -346,7 +336,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void logLost() throws Exception {
         state = State.LOG_LOST;
         startNodesAndStopTheFirst();
@@ -354,7 +343,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void logDamaged() throws Exception {
         state = State.LOG_DAMAGED;
         startNodesAndStopTheFirst();
@@ -369,7 +357,6 @@ class CallTableTest {
 
     /** The group has bootstrapped with n1 as a voter, and n1 then starts for the first time, as a listener. */
     @Test
-    @Tag("slow")
     void wrongRole() throws Exception {
         state = State.WRONG_ROLE;
         EmbeddedMember third = EmbeddedMember.of("n3", directory);
@@ -384,7 +371,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void replacedByANewerProcess() throws Exception {
         startGroup(State.REPLACED);
         NodeId self = RaftIds.nodeId(first.peer());
@@ -399,7 +385,6 @@ class CallTableTest {
 
     /** Both members have this build, so only the manifest of n1 gets the entry that enables the next format. */
     @Test
-    @Tag("slow")
     void buildTooOld() throws Exception {
         startGroup(State.BUILD_TOO_OLD);
         ByteString newer = LogEntries.changes(RaftIds.nodeId(second.peer()), 1, 1, List.of(), 0, LogEntries.FORMAT + 1);
@@ -411,7 +396,6 @@ class CallTableTest {
     }
 
     @Test
-    @Tag("slow")
     void logUnwritable() throws Exception {
         startGroup(State.LOG_UNWRITABLE);
         callAround(() -> {
@@ -424,7 +408,6 @@ class CallTableTest {
     /** In the columns, it depends on chance if a log entry is in flight when the state begins. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    @Tag("slow")
     void laterEndsOnAThreadOfTheApplication(boolean closes) throws Exception {
         startGroup(State.WITHOUT_QUORUM);
         CompletableFuture<Void> applies = new CompletableFuture<>();
@@ -463,7 +446,6 @@ class CallTableTest {
 
     /** In the columns, a member that is down rejects connections at once. */
     @Test
-    @Tag("slow")
     void awaitRemovedEndsBeforeItsRequestsToAFrozenMember() throws Exception {
         startGroup(State.WITHOUT_QUORUM);
         loseQuorum();

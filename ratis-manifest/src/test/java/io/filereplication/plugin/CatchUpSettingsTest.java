@@ -58,6 +58,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** A member behind a purged log gets the files, whatever the application has set for its own snapshots. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class CatchUpSettingsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
     private static final ClusterSecrets SECRETS = ClusterSecrets.of("test", new byte[32]);
@@ -100,7 +101,6 @@ class CatchUpSettingsTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    @Tag("slow")
     void theStorageDirectoryMayBeRelativeAndLeadThroughALink(boolean isRatisTransferOn) throws Exception {
         Path bin = Files.createDirectories(directory.resolve("release/bin"));
         Files.createSymbolicLink(directory.resolve("bin"), bin);
@@ -120,7 +120,6 @@ class CatchUpSettingsTest {
     }
 
     @Test
-    @Tag("slow")
     void theSnapshotMayBeLargerThanAMessage() throws Exception {
         createMembers(3, (member, properties) -> {
             properties.set(Log.Appender.BUFFER_BYTE_LIMIT_KEY, "128KB");
@@ -155,7 +154,6 @@ class CatchUpSettingsTest {
     }
 
     @Test
-    @Tag("slow")
     void aServerWithNettyRpcThatHasRunBeforeCatchesUp() throws Exception {
         createMembers(3, (member, properties) -> Log.Appender.setInstallSnapshotEnabled(properties, false));
         startServers();
@@ -173,7 +171,6 @@ class CatchUpSettingsTest {
     }
 
     @Test
-    @Tag("slow")
     void aPluginReportsAReplacedCustomizerAndCatchesUpWithoutThatMistake() throws Exception {
         createMembers(3, (member, properties) -> Log.Appender.setInstallSnapshotEnabled(properties, false));
         startServers();
@@ -197,7 +194,6 @@ class CatchUpSettingsTest {
     }
 
     @Test
-    @Tag("slow")
     void aNodeCatchesUpWithThePropertiesOfAnApplicationWithItsOwnTransfer() throws Exception {
         createMembers(3, (member, properties) -> Log.Appender.setInstallSnapshotEnabled(properties, false));
         for (Member member : members) {

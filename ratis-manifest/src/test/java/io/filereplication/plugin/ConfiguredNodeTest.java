@@ -49,6 +49,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** A node with the keys of {@code node.properties}, and how a node gets into a group that exists. */
+@Tag("slow")
 class ConfiguredNodeTest {
     private static final Duration BOUND = Duration.ofMinutes(2);
     private static final FilePath FILE = FilePath.of("file");
@@ -151,7 +152,6 @@ class ConfiguredNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void everythingOfTheProgramStaysValidWhileTheNodeTakesANewId() throws Exception {
         FileReplicationNode first = startFirst();
         loseSecondDisk(first);
@@ -230,7 +230,6 @@ class ConfiguredNodeTest {
 
     /** Takes 30 s longer, because the members give the old id time to return. */
     @Test
-    @Tag("slow")
     void theSameSettingsBootstrapAGroupAndReplaceALostDisk() throws Exception {
         EmbeddedMember n3 = EmbeddedMember.of("n3", directory);
         List<EmbeddedMember> all = List.of(n1, n2, n3);
@@ -254,7 +253,6 @@ class ConfiguredNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void aNodeWithAGivenIdKeepsItAfterALostDisk() throws Exception {
         loseSecondDisk(startFirst());
 

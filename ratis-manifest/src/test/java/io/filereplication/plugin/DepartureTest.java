@@ -51,6 +51,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The files of a group that has left a server. {@code GroupCampaignIT} searches for further cases. */
 @Timeout(600)
+@Tag("slow")
 class DepartureTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
@@ -151,7 +152,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void theOnlyReferralToASilentMemberIsNotDeleted() throws Exception {
         Host first = new Host();
         first.builder.followMembers(false);
@@ -169,7 +169,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void theFilesOfAGroupThatReturnsAtTheNextStartOfAnotherServerAreNotDeleted() throws Exception {
         Host from = new Host();
         from.builder.followMembers(false);
@@ -188,7 +187,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void theStatusNamesAFilterThatKeepsTheFilesFromMoving() throws Exception {
         Host from = new Host().start();
         Host to = new Host();
@@ -221,7 +219,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void aServerKeepsServingAcrossARestartWhileAMemberIsSilent() throws Exception {
         List<String> events = new CopyOnWriteArrayList<>();
         Host leaving = new Host();
@@ -254,7 +251,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void theFilesFindAGroupThatWasMovedTwiceAndDeletedWhileTheirServerWasDown() throws Exception {
         Host first = new Host();
         first.builder.followMembers(false);
@@ -279,7 +275,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void filesThatLostTheirQuorumInAnEarlierReleaseRecover() throws Exception {
         Host from = new Host();
         Host to = new Host();
@@ -303,7 +298,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void aGroupWithAReusedIdGetsNoEarlierFileAndLosesNoneOfItsOwn() throws Exception {
         Host old = new Host().start();
         Host other = new Host().start();
@@ -332,7 +326,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void aGroupThatIsAddedOnAFormerMemberBeginsWithoutFiles() throws Exception {
         Host former = new Host().start();
         Host last = new Host().start();
@@ -374,7 +367,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void aServerThatIsClosedRightAfterAMoveHandsItsFilesOverAndKeepsTheProof() throws Exception {
         Host from = new Host(TimeDuration.valueOf(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).start();
         Host to = new Host().start();
@@ -392,7 +384,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void aCloseThatGivesUpLogsTheGroupAndDeletesNothing() throws Exception {
         Host from = new Host();
         from.builder.followMembers(false);
@@ -410,7 +401,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void aForcedDeletionIgnoresOnlyTheSilentServers() throws Exception {
         Host first = new Host().start();
         Host second = new Host().start();
@@ -457,7 +447,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void theStatusNamesAMemberThatHasExcludedTheGroup() throws Exception {
         Host with = new Host().start();
         Host without = new Host();
@@ -475,7 +464,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void aCallWaitsWhileAGroupReturnsToAFormerServer() throws Exception {
         Host former = new Host().start();
         Host present = new Host().start();
@@ -495,7 +483,6 @@ class DepartureTest {
     }
 
     @Test
-    @Tag("slow")
     void filesThatAnEarlierReleaseLeftBehindFollowTheirGroup() throws Exception {
         Host from = new Host();
         from.builder.followMembers(false);
@@ -514,7 +501,6 @@ class DepartureTest {
 
     /** A leader that has removed itself holds its lock for an election timeout, and then closes the group. */
     @Test
-    @Tag("slow")
     void aWriteAtALeaderThatHasRemovedItselfDoesNotBlockTheServer() throws Exception {
         Host from = new Host();
         Host to = new Host().start();

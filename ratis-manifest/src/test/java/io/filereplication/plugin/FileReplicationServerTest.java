@@ -48,6 +48,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class FileReplicationServerTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -211,7 +212,6 @@ class FileReplicationServerTest {
      * at all.
      */
     @Test
-    @Tag("slow")
     void theFilesOfAGroupThatIsAddedToSeveralServersFollowIt() throws Exception {
         List<RaftPeer> peers = new ArrayList<>();
         for (String name : List.of("n1", "n2", "n3")) {

@@ -52,6 +52,7 @@ import org.junit.jupiter.api.io.TempDir;
  * {@code ratis sh peer add}.
  */
 @Timeout(300)
+@Tag("slow")
 class FollowingClusterTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
 
@@ -269,7 +270,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void aRemovedFollowerAsksForNoRestart() throws Exception {
         Server leaving = startTwoAndFindFollower();
 
@@ -283,7 +283,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void aClosedGroupIsNotReportedAsABlockedPort() throws Exception {
         Server closed = startTwoAndFindFollower();
 
@@ -309,7 +308,6 @@ class FollowingClusterTest {
 
     /** Ratis stores no new address for an id, and uses the first one that it gets for all groups of the server. */
     @Test
-    @Tag("slow")
     void aServerMovesUnderItsIdIfEveryMemberGetsTheAddress() throws Exception {
         n1.start(n1.peer, n2.peer);
         n2.start(n1.peer, n2.peer);
@@ -365,7 +363,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void aNewServerNamesTheServerThatMustStayAlthoughTheFilesHaveNoLeader() throws Exception {
         n1.start(n1.peer);
         n1.put("a");
@@ -390,7 +387,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void aServerThatStartedWithoutPeersBootstrapsWhenItIsAllowedTo() throws Exception {
         n1.startWithoutPlugin(n1.peer);
         n2.start();
@@ -404,7 +400,6 @@ class FollowingClusterTest {
 
     /** An operator may give a new server the old members as its peers, and those may have the files. */
     @Test
-    @Tag("slow")
     void aNewServerWhosePeersHaveLeftBeginsNoGroup() throws Exception {
         n1.startWithoutPlugin(n1.peer, n2.peer);
         n2.start(n1.peer, n2.peer);
@@ -415,7 +410,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void noVoterGoesWhileAnotherHasNoPlugin() throws Exception {
         n1.start(n1.peer);
         n1.put("a");
@@ -437,7 +431,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void aServerStaysUntilItsSuccessorHasTheFiles() throws Exception {
         n1.start(n1.peer);
         n1.put("a");
@@ -456,7 +449,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void theFilesFollowListenersAndChangesOfRoles() throws Exception {
         n1.start(n1.peer);
         n1.put("a");
@@ -495,7 +487,6 @@ class FollowingClusterTest {
     }
 
     @Test
-    @Tag("slow")
     void membersLearnTheNewDataPortOfAMemberThatRestarts() throws Exception {
         n1.start(n1.peer, n2.peer);
         n2.start(n1.peer, n2.peer);

@@ -47,6 +47,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** The files outlive the removal of their group, and of the application's group. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class GroupRemovalTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -175,7 +176,6 @@ class GroupRemovalTest {
 
     /** A large manifest takes seconds to load. */
     @Test
-    @Tag("slow")
     void theApplicationsGroupMayBeRemovedWhileTheFileGroupStarts() throws Exception {
         FileReplicationServer server = member.builder(group).build();
         servers.add(server);
@@ -259,7 +259,6 @@ class GroupRemovalTest {
     /** The log of the server that returns still lists it as a voter of the file group, so the server campaigns. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    @Tag("slow")
     void theFilesReturnToAServerThatHadLeftWithoutWaiting(boolean startsWithGroup) throws Exception {
         List<EmbeddedMember> members =
                 List.of(member, EmbeddedMember.of("n2", directory), EmbeddedMember.of("n3", directory));

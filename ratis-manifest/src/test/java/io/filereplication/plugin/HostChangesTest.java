@@ -13,10 +13,12 @@ import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.server.GrpcServices;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The manual's table "Changes to your server" tells an adopter what acts on the program's own groups. */
+@Tag("slow")
 class HostChangesTest {
     private static final Pattern INTERCEPTOR_ROW = Pattern.compile("(?m)^\\| interceptor `(\\w+)` \\|.+\\|.+\\|$");
 

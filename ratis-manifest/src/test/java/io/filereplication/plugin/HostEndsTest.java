@@ -45,6 +45,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The library never keeps its host from ending, and tells the host when it should end. */
+@Tag("slow")
 class HostEndsTest {
     private static final Duration BOUND = Duration.ofMinutes(2);
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
@@ -132,7 +133,6 @@ class HostEndsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"server", "node", "plugin"})
-    @Tag("slow")
     void aProgramWithAShutdownHookExitsIfItsRaftPortIsTaken(String kind) throws Exception {
         Path log = directory.resolve("log");
         Process program = new ProcessBuilder(
@@ -173,7 +173,6 @@ class HostEndsTest {
 
     /** Takes the 30 s for which the close waits. */
     @Test
-    @Tag("slow")
     void closeEndsWhileTheStartHangsAndTheStartThenClosesTheServer() throws Exception {
         Gate gate = new Gate();
         FileReplicationServer server = server(member, initializing(gate::pass));

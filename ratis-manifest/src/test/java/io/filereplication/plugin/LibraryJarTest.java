@@ -22,10 +22,12 @@ import java.util.regex.Pattern;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The library's jar has the server side of the control socket, at no cost for a program that does not use it. */
+@Tag("slow")
 class LibraryJarTest {
     private static final Path CLASSES = Path.of("target", "classes");
     private static final String OF_THE_SOCKET = "io.filereplication.node.";

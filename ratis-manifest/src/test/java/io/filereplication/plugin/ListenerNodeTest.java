@@ -30,6 +30,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Listeners on real servers, in the group of the voter n1. */
+@Tag("slow")
 class ListenerNodeTest {
     private static final Duration LIMIT = Duration.ofSeconds(90);
     private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
@@ -107,7 +108,6 @@ class ListenerNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void nothingWaitsForAListenerThatIsDownAndItKeepsItsIdOnANewDisk() throws Exception {
         RaftPeer l1 = listener(voter("l1"));
         try (FileReplicationNode joined = start(settings(l1, "l1").setJoining(true))) {

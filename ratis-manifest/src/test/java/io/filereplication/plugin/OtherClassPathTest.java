@@ -24,6 +24,7 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -31,6 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Runs one node in a program that has no Micrometer, and a Ratis in which a private method and a private field have
  * other names.
  */
+@Tag("slow")
 class OtherClassPathTest {
     private static final String GROUP = "b5a1e6e0-0000-4000-8000-000000000001";
     private static final ClassLoader OTHER = new OtherClassPath("io.micrometer.");

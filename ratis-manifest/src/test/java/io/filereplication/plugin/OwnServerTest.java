@@ -46,6 +46,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The plugin in a server that an application builds and sets up itself, with its mistakes. */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class OwnServerTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
@@ -135,7 +136,6 @@ class OwnServerTest {
     }
 
     @Test
-    @Tag("slow")
     void aGroupThatWasRemovedAndLeftOnTheDiskKeepsNoOtherFromStarting() throws Exception {
         RaftGroup removed = RaftGroup.valueOf(RaftGroupId.randomId(), self);
         RaftServer before = start(group, group, removed);
@@ -178,7 +178,6 @@ class OwnServerTest {
 
     /** Other members may poll at this moment. A report of an empty log could cause a split brain. */
     @Test
-    @Tag("slow")
     void aMemberKnowsItsLogBeforeThePluginIsStarted() throws Exception {
         start(group, group);
         put(group, "file");

@@ -37,6 +37,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Three real nodes, of which n3 starts with a directory that is older than it was, or after its removal. */
+@Tag("slow")
 class RolledBackNodeTest {
     private static final Duration LIMIT = Duration.ofSeconds(90);
 
@@ -169,7 +170,6 @@ class RolledBackNodeTest {
     /** Only n1 and n3 have b. With n3's vote, n2 would lead without it. */
     @ParameterizedTest
     @ValueSource(strings = {"segments", "raft-meta", "directory", "directory and record"})
-    @Tag("slow")
     void aNodeWithADamagedDirectoryNeitherGrantsNorGetsVotesUntilItHasCaughtUp(String damage) throws Exception {
         stop(2);
         copyThird();
@@ -208,7 +208,6 @@ class RolledBackNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void aRaftDirectoryThatCannotBeLoadedFailsTheStartWithAnIoException() throws Exception {
         stop(3);
         Files.writeString(directory.resolve(raft + "/current/log_inprogress_0"), "this is no segment of a log");
@@ -218,7 +217,6 @@ class RolledBackNodeTest {
 
     /** The leader still believes that n3 has all entries. */
     @Test
-    @Tag("slow")
     void aDamagedNodeCatchesUpWithARunningGroupAndVotesAgain() throws Exception {
         copyThird();
         put(3, "b");
@@ -234,7 +232,6 @@ class RolledBackNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void theMembersNoticeAMachineThatWasRolledBackPastItsLastStart() throws Exception {
         copyThird();
         put(3, "b");
@@ -287,7 +284,6 @@ class RolledBackNodeTest {
 
     /** n2 has not seen n3's last start, so nobody can tell in time. */
     @Test
-    @Tag("slow")
     void membersReportLogsThatHaveDiverged() throws Exception {
         await().atMost(LIMIT).until(() -> nodes.get(2).group().manifest().session(NodeId.of("n3")) != null);
         stop(2);
@@ -307,7 +303,6 @@ class RolledBackNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void aRemovedMemberSaysSoAndJoinsAgainOnlyIfItMay() throws Exception {
         stop(3);
         nodes.get(1).group().changeMembers().remove(peers.get(2).getId(), LIMIT);
@@ -325,7 +320,6 @@ class RolledBackNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void aJoiningNodeWhoseGroupRatisHasClosedRequestsARestart() throws Exception {
         stop(3);
         nodes.get(1).group().changeMembers().remove(peers.get(2).getId(), LIMIT);

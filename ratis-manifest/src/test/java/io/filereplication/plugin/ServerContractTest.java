@@ -49,6 +49,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** A program that gets its {@link RaftServer} from our builder sees what it would see with Ratis's builder. */
 @Timeout(value = 3, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class ServerContractTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -309,7 +310,6 @@ class ServerContractTest {
     /** Our server has a timeout of 30 s for its other parts, and Ratis's has none. */
     @ParameterizedTest
     @CsvSource({"RATIS, PT1S", "OURS, PT40S"})
-    @Tag("slow")
     void closeWaitsForTheLastSnapshot(Maker maker, Duration snapshotTime) throws IOException {
         CompletableFuture<Boolean> written = new CompletableFuture<>();
         RaftServerConfigKeys.Snapshot.setAutoTriggerEnabled(properties, true);

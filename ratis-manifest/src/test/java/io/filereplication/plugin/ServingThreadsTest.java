@@ -66,6 +66,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Checks which threads of a real Ratis server do the work while a peer fetches a file. */
+@Tag("slow")
 class ServingThreadsTest {
     private static final NodeId CLIENT = NodeId.of("n1");
     private static final NodeId OTHER_CLIENT = NodeId.of("n3");
@@ -97,7 +98,6 @@ class ServingThreadsTest {
 
     @Test
     @Timeout(value = 1, unit = TimeUnit.MINUTES)
-    @Tag("slow")
     void onlyTheMapOfGroupsIsReadOnRatissEventLoop() throws Exception {
         byte[] content = SampleFiles.content(1, 9 << 20);
         FileEntry entry = SampleFiles.entry("f", 5, SERVER, content);

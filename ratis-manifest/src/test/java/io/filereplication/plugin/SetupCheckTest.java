@@ -71,6 +71,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * One server of a group of two, set up as docs/snapshots.md says, except for one mistake. The other member never runs.
  */
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class SetupCheckTest {
     private static final RaftGroupId GROUP = RaftGroupId.randomId();
 
@@ -373,7 +374,6 @@ class SetupCheckTest {
     }
 
     @Test
-    @Tag("slow")
     void aRejectedStartIsRejectedAgainUntilTheSetupIsRight() throws Exception {
         Consumer<RaftServer.Builder> withoutParameters = server -> server.setParameters(new Parameters());
         RaftProperties withoutStream = new RaftProperties(properties);

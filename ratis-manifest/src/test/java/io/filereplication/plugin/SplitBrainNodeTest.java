@@ -44,6 +44,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Split brain on real servers: a node polls the other members before it bootstraps, and two histories never mix. */
+@Tag("slow")
 class SplitBrainNodeTest {
     private static final Duration LIMIT = Duration.ofSeconds(60);
     private static final byte[] SECRET = "a secret of more than thirty-two bytes".getBytes(StandardCharsets.UTF_8);
@@ -116,7 +117,6 @@ class SplitBrainNodeTest {
 
     /** The operator grows a group of one by editing the lists. The one node happens to be down. */
     @Test
-    @Tag("slow")
     void newNodesWaitForTheListedMemberAndRejectIfItHasTheGroupWithoutThem() throws Exception {
         try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
             put(alone, "old");
@@ -157,7 +157,6 @@ class SplitBrainNodeTest {
 
     /** Ratis starts a node only with a list that has this node. So a program may list it before it adds it. */
     @Test
-    @Tag("slow")
     void aRejectedNodeTakesPartAsSoonAsTheGroupAddsIt() throws Exception {
         FileReplicationNode first = start(1, peers.subList(0, 1), LIMIT);
         put(first, "old");
@@ -182,7 +181,6 @@ class SplitBrainNodeTest {
      * again.
      */
     @Test
-    @Tag("slow")
     void aNodeThatIsRestartedWhileItJoinsRepeatsItsRequest() throws Exception {
         try (FileReplicationNode alone = start(1, peers.subList(0, 1), LIMIT)) {
             put(alone, "old");
@@ -223,7 +221,6 @@ class SplitBrainNodeTest {
 
     /** Two of three nodes lose their disks and bootstrap again while the third is down. */
     @Test
-    @Tag("slow")
     void twoHistoriesNeverMixAndEachSideNamesTheOther() throws Exception {
         for (int number = 1; number <= 3; number++) {
             start(number, peers, LIMIT);
@@ -290,7 +287,6 @@ class SplitBrainNodeTest {
 
     /** Ratis's client adopts the members that any server names, and then never finds the leader again. */
     @Test
-    @Tag("slow")
     void aMemberOfAnotherHistoryCanBeRemoved() throws Exception {
         List<RaftPeer> others = List.of(peers.get(0), peer("n4"));
         start(settings(2, others)
@@ -310,7 +306,6 @@ class SplitBrainNodeTest {
 
     /** The node reaches the leader, but the leader does not reach the node, which listens at a wrong port. */
     @Test
-    @Tag("slow")
     void aNodeThatNeverGotALogEntryHasLostNothing() throws Exception {
         FileReplicationNode first = start(1, peers, Duration.ZERO);
         put(start(2, peers, Duration.ZERO), "old");
@@ -331,7 +326,6 @@ class SplitBrainNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void aNodeThatLostItsRaftDirectoryDoesNotVoteAgainUnderItsId() throws Exception {
         for (int number = 1; number <= 3; number++) {
             start(number, peers, LIMIT);
@@ -381,7 +375,6 @@ class SplitBrainNodeTest {
      * each other.
      */
     @Test
-    @Tag("slow")
     void aNodeThatWaitsIsNotElectedByOneThatDoesNot() throws Exception {
         for (int number = 1; number <= 3; number++) {
             start(number, peers, LIMIT);

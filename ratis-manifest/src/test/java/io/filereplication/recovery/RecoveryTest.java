@@ -49,6 +49,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Recovers copies of the directories of one real group of three. */
+@Tag("slow")
 class RecoveryTest {
     private static final Duration LIMIT = Duration.ofMinutes(2);
     private static final SizeInBytes MAX_ENTRY = SizeInBytes.valueOf("4MB");
@@ -157,7 +158,6 @@ class RecoveryTest {
     }
 
     @Test
-    @Tag("slow")
     void aPreviewNamesMissingFilesAndChangesNothing() throws IOException {
         for (FileEntry entry : acknowledged) {
             Files.deleteIfExists(kept(Names.of(entry))); // a new file may still have its second name
@@ -178,7 +178,6 @@ class RecoveryTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"sm", "segments", "raft-meta", "everything", "older copy", "snapshot", "torn", "journal"})
-    @Tag("slow")
     void aDamagedDirectoryLosesNoPublishedFile(String damage) throws IOException {
         Path log = logOf(home);
         switch (damage) {
@@ -215,7 +214,6 @@ class RecoveryTest {
     }
 
     @Test
-    @Tag("slow")
     void entriesAfterTheCommitIndexTakeEffect() throws IOException {
         FileUtils.deleteFully(logOf(home).resolve("sm"));
         FileUtils.deleteFully(home.resolve("n1/files").resolve(Names.OWN));
@@ -239,7 +237,6 @@ class RecoveryTest {
     }
 
     @Test
-    @Tag("slow")
     void aKeptFileWithoutALogEntryIsSaved() throws IOException {
         String name = Names.of(FilePath.of("held"), acknowledged.get(0).sha256());
         Files.writeString(kept(name), "new");
@@ -251,7 +248,6 @@ class RecoveryTest {
     }
 
     @Test
-    @Tag("slow")
     void aNewerFormatAndWrongDirectoriesAreRejected() throws IOException {
         byte[] snapshot = Files.readAllBytes(
                 RaftDirectory.list(logOf(home).resolve("sm"), "snapshot.*[0-9]").get(0));
@@ -276,7 +272,6 @@ class RecoveryTest {
     }
 
     @Test
-    @Tag("slow")
     void aCrashAtAnyStepLeavesTheOldOrTheNewState() throws IOException {
         RecoveryReport old = n1().previewRecovery();
         List<Integer> members = new ArrayList<>();
@@ -303,7 +298,6 @@ class RecoveryTest {
 
     /** The staged log has the files of its time. Completing the recovery would delete all later ones. */
     @Test
-    @Tag("slow")
     void anAbandonedRecoveryIsNotCompletedAfterTheLossOfRaftMeta() throws IOException {
         RecoveryReport old = n1().previewRecovery();
         Path staged = logOf(home).resolve("current/recovery");
@@ -321,7 +315,6 @@ class RecoveryTest {
     }
 
     @Test
-    @Tag("slow")
     void aRepeatedRecoveryCompletesTheInterruptedOneAndNamesTheOldLog() throws IOException {
         long lastIndex = n1().previewRecovery().lastIndex();
         for (int steps = 1; crashesAfter(steps) && !isRecovered(); steps++) {
@@ -340,7 +333,6 @@ class RecoveryTest {
     }
 
     @Test
-    @Tag("slow")
     void aFailedWriteNamesTheDirectoryAndLeavesNothingBehind() throws IOException {
         RecoveryReport old = n1().previewRecovery();
         Path staged = logOf(home).resolve("current/recovery");

@@ -49,6 +49,7 @@ final class SlowLinksTest {
 
     @ParameterizedTest
     @CsvSource({"3, 1000", "3, 256", "5, 256"})
+    @Tag("slow")
     void membersRelayALargeFile(int voters, int kbit) {
         Group group = new Group(voters, voters, kbit, 100);
         group.run(() -> group.put(1, 1, 2_500));
@@ -70,6 +71,7 @@ final class SlowLinksTest {
 
     /** The responses to a node's hold requests wait behind the files that it fetches. */
     @Test
+    @Tag("slow")
     void allMembersWriteAtOnce() {
         Group group = new Group(3, 3, 256, 100);
         group.run(() -> group.put(3, 1, 1_000));

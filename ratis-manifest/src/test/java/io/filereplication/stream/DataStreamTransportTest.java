@@ -50,10 +50,12 @@ import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.NetUtils;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The transport against a real Ratis server. The tests supply its responses. */
+@Tag("slow")
 class DataStreamTransportTest {
     private static final NodeId PEER = NodeId.of("peer");
     private static final Duration CONNECT = Duration.ofSeconds(10);

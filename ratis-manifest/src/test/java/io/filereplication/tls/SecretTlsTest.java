@@ -68,6 +68,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Ratis's servers and clients with TLS from the secret, with both providers. Their peers are plain TLS sockets, which
  * never close by themselves.
  */
+@Tag("slow")
 class SecretTlsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
@@ -120,7 +121,6 @@ class SecretTlsTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    @Tag("slow")
     void clientsLeaveAServerWithAWithdrawnSecretAndDoNotReturn(boolean isNative) throws Exception {
         ClusterSecrets secrets = ClusterSecrets.fromFile(write("a", "b"));
         SecretTls tls = tls(secrets, isNative);
@@ -166,7 +166,6 @@ class SecretTlsTest {
     }
 
     @Test
-    @Tag("slow")
     void theProbeNamesWhatDiffersFromAServerWithTls() throws Exception {
         startServer(parameters(tls(secrets("a", "b"), false)));
 
@@ -178,7 +177,6 @@ class SecretTlsTest {
     }
 
     @Test
-    @Tag("slow")
     void theProbeNamesAServerWithoutTlsAndNothingElse() throws Exception {
         Parameters own = parameters(tls(secrets("a"), false));
         assertThat(probe(own)).as("nobody listens").isEmpty();

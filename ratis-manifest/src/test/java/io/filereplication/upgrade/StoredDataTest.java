@@ -51,6 +51,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * {@code write-stored-data.sh} and {@code write-stored-application.sh} wrote them and say what they contain.
  */
 @EnabledOnOs(OS.LINUX) // 127.0.41.1 and GNU tar
+@Tag("slow")
 class StoredDataTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final Path RELEASED = Path.of("src", "test", "resources", "released");
@@ -129,7 +130,6 @@ class StoredDataTest {
 
     @ParameterizedTest
     @MethodSource("applicationsWithMovedGroups")
-    @Tag("slow")
     void theFilesOfGroupsThatHaveLeftReturnOrCanBeDeleted(Path archive) throws Exception {
         unpack(archive);
         try (StoredApplication n1 = new StoredApplication(home, "n1");
@@ -253,7 +253,6 @@ class StoredDataTest {
 
     @ParameterizedTest
     @MethodSource("nodes")
-    @Tag("slow")
     void whatAReleasedBuildStoredOpensWholeAndGoesOn(Path archive) throws Exception {
         unpack(archive);
         boolean isFirstBuild = archive.getFileName().toString().contains(FIRST_BUILD);

@@ -42,6 +42,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -316,6 +317,7 @@ class IncrementalViewsTest {
     }
 
     @Test
+    @Tag("slow")
     void moreEditsThanTheQueueHoldsAreNotLost() throws Exception {
         for (int from = 0; from <= IncrementalViews.MAX_EDITS; from += 5_000) {
             changeElsewhere(

@@ -35,6 +35,7 @@ import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.ClientCalls;
 import org.apache.ratis.util.ProtoUtils;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -43,6 +44,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** The test plays a leader that wants to install a snapshot on a member whose group is just being added. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("slow")
 class StartingGroupFixTest {
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
     private static final long LEADER_TERM = 1_000;

@@ -21,6 +21,7 @@ import io.filereplication.store.PullStore.HashedCopy;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -193,6 +194,7 @@ final class CollectorTest {
 
     /** On a full disk, hundreds of files may be rejected in a second. */
     @Test
+    @Tag("slow")
     void filesRejectedForLackOfSpaceLeaveNoPartialFileAndTriggerAtMostOneCollectionPerSecond() throws Exception {
         store.close();
         CountingDisk counted = new CountingDisk(new MemoryDisk(1 << 20));

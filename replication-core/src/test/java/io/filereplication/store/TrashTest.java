@@ -34,6 +34,7 @@ import java.util.OptionalLong;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -787,6 +788,7 @@ final class TrashTest {
 
     @ParameterizedTest
     @EnumSource(MemoryDisk.Loss.class)
+    @Tag("slow")
     void deletedFilesStayRestorableAfterACrashAtAnyStepOfMovingThemToTheTrash(MemoryDisk.Loss loss) throws Exception {
         putAndDelete("a", SMALL);
         putAndDelete("b", SMALL);

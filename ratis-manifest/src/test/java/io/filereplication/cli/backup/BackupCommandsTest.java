@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -28,6 +29,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Runs {@code backup} and {@code restore} against a cluster of one member. Each test has its own directory in the
  * cluster.
  */
+@Tag("slow")
 class BackupCommandsTest {
     @TempDir
     static Path home;

@@ -20,6 +20,7 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -29,6 +30,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * Tries each way to restore after each kind of history, on a real node. Each test has a directory, written as '@', that
  * starts with the files a, b and other, and has a backup. {@link KeptRestoreTest} has the histories that take hours.
  */
+@Tag("slow")
 class CompactionWarningTest {
     private static final String WARNING = "a merged file with its inputs";
 

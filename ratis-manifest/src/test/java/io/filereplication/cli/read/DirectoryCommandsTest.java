@@ -41,6 +41,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * {@code mv}, {@code cp}, {@code rm -r}, {@code get -r} and {@code du} on a cluster of one member. Each file contains
  * its first path.
  */
+@Tag("slow")
 class DirectoryCommandsTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
@@ -249,7 +250,6 @@ class DirectoryCommandsTest {
      * move.
      */
     @Test
-    @Tag("slow")
     void neitherDirectoryOfAHalfDoneMoveHasItsMarker() throws IOException {
         Path deep = Files.createDirectories(work.resolve(("d".repeat(249) + "/").repeat(12)));
         for (int i = 0; i < 300; i++) {

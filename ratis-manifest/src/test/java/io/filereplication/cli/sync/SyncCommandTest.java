@@ -32,6 +32,7 @@ import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -39,6 +40,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import picocli.CommandLine;
 
 /** Syncs directories into a cluster of one member. Each test has a prefix of its own. */
+@Tag("slow")
 class SyncCommandTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
