@@ -159,7 +159,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
 
     /** The entries in a snapshot are not applied one by one, so listeners get one call for the whole manifest. */
     @Test
-    void aNodeThatWasAwayGetsASnapshotAndSaysThatItsManifestWasReplaced() throws Exception {
+    void aNodeThatWasDownInstallsASnapshotAndNotifiesItsListeners() throws Exception {
         Member away = cluster.followers().get(0);
         Member present = next(away);
         Writer writer = writer(present);
@@ -194,7 +194,7 @@ class ManifestClusterIT extends ManifestClusterFixture {
     }
 
     @Test
-    void aNewPeerBeginsWithASnapshot() throws Exception {
+    void aNewPeerStartsFromASnapshot() throws Exception {
         registerUntilPurged(writer(cluster.member(1)), "file-", cluster.running());
         Member fresh = startOutside();
 

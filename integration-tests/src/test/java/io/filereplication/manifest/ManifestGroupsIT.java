@@ -51,7 +51,7 @@ class ManifestGroupsIT extends ManifestClusterFixture {
 
     /** One node still has the old build when the new log format is enabled. */
     @Test
-    void anOldNodeStopsBeforeTheNewFormatAndGoesOnThereAfterItsUpgrade() throws Exception {
+    void anOldNodeStopsBeforeTheNewFormatAndResumesAfterItsUpgrade() throws Exception {
         build.set(2);
         start(3);
         Member old = cluster.followers().get(0);
@@ -86,7 +86,7 @@ class ManifestGroupsIT extends ManifestClusterFixture {
     }
 
     @Test
-    void anOldNodeThatIsSentASnapshotOfTheNewFormatKeepsWhatItHasUntilItsUpgrade() throws Exception {
+    void anOldNodeStopsBeforeASnapshotOfTheNewFormatUntilItsUpgrade() throws Exception {
         build.set(2);
         start(3);
         Member old = cluster.followers().get(0);
@@ -129,7 +129,7 @@ class ManifestGroupsIT extends ManifestClusterFixture {
     }
 
     @Test
-    void groupsOfOneServerHaveManifestsOfTheirOwnAndComeAndGo() throws Exception {
+    void groupsOfOneServerHaveSeparateManifestsAndCanBeAddedAndRemoved() throws Exception {
         start(1);
         commit(writer(cluster.member(1)), register("in-the-first"));
         ManifestMember node = (ManifestMember) cluster.member(1);

@@ -65,7 +65,7 @@ class BackgroundSnapshotTest {
     }
 
     @Test
-    void knowsTheTwoNewestOnes() throws Exception {
+    void tracksTheTwoNewestSnapshots() throws Exception {
         writeIfDue(1);
         long first = manifest.appliedIndex();
         assertThat(snapshots.newestIndex()).isEqualTo(first);
@@ -128,7 +128,7 @@ class BackgroundSnapshotTest {
 
     /** Ratis ends the group on this server if the index goes back. */
     @Test
-    void ignoresAnOwnOneThatIsOlderThanTheLeaders() throws Exception {
+    void aLocalSnapshotDoesNotSupersedeANewerOneFromTheLeader() throws Exception {
         long leaders = manifest.appliedIndex() + 1_000;
         snapshots.begin(manifest, TERM);
         snapshots.found(leaders);
@@ -139,7 +139,7 @@ class BackgroundSnapshotTest {
     }
 
     @Test
-    void leavesRoomForTheLogAndPausesLongerAfterEachFailure() throws Exception {
+    void backsOffAfterEachFailureOnAFullDisk() throws Exception {
         isFull.set(true);
         writeIfDue(1);
         writeIfDue(1);

@@ -95,7 +95,7 @@ class EmbeddedManifestTest {
     }
 
     @Test
-    void bytesOfAnotherKindAreNotTakenForAnEntry() {
+    void foreignBytesAreNotMistakenForAnEntry() {
         assertThat(LogEntries.isEntry(ByteString.EMPTY)).isFalse();
         assertThat(LogEntries.isEntry(ByteString.copyFromUtf8("begun"))).isFalse();
         assertThat(LogEntries.isEntry(writer.next(List.of(), 0))).isTrue();

@@ -23,7 +23,7 @@ final class EntryEncoderTest {
     private static final long LARGEST_INDEX = 1L << 46;
 
     @Test
-    void writesWhatTheMessageWrites() throws Exception {
+    void writesTheSameBytesAsProtobuf() throws Exception {
         ByteArrayOutputStream encoded = new ByteArrayOutputStream();
         EntryEncoder encoder = new EntryEncoder(encoded);
         Random random = new Random(7);

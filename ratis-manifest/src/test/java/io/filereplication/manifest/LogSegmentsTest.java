@@ -49,7 +49,7 @@ class LogSegmentsTest {
     }
 
     @Test
-    void aPowerLossTookARename() throws IOException {
+    void repeatsASegmentRenameThatAPowerLossHasUndone() throws IOException {
         write("log_inprogress_0", 1, 0, 9);
         write("log_inprogress_10", 2, 10, 12);
         assertThatThrownBy(() -> append(-1, 13)).as("Ratis alone").isInstanceOf(IllegalStateException.class);
@@ -62,7 +62,7 @@ class LogSegmentsTest {
 
     /** The second file was deleted when a later leader replaced its entries, but the power loss took this. */
     @Test
-    void aLeftoverOfReplacedEntriesIsNotTakenBack() throws IOException {
+    void aLeftoverSegmentOfReplacedEntriesIsNotRevived() throws IOException {
         write("log_inprogress_5", 4, 5, 12);
         write("log_inprogress_10", 3, 10, 15);
         segments().close();
@@ -74,7 +74,7 @@ class LogSegmentsTest {
     }
 
     @Test
-    void aPowerLossLeftAGapInAPurge() throws IOException {
+    void completesAPurgeInWhichAPowerLossHasLeftAGap() throws IOException {
         write("log_0-9", 1, 0, 9);
         write("log_20-29", 1, 20, 29);
         write("log_inprogress_30", 1, 30, 31);
@@ -88,7 +88,7 @@ class LogSegmentsTest {
     }
 
     @Test
-    void aKillLeftTheOldLogBeforeAnInstalledSnapshot() throws IOException {
+    void deletesALogThatEndsBeforeTheInstalledSnapshot() throws IOException {
         write("log_0-9", 1, 0, 9);
         write("log_inprogress_10", 1, 10, 12);
         segments().deleteCovered(12);

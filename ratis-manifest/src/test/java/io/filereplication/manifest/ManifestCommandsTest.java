@@ -22,11 +22,11 @@ import org.junit.jupiter.api.Test;
  */
 class ManifestCommandsTest {
     private final ManifestFixture log = new ManifestFixture();
-    private final ManifestFixture.Heard heard = new ManifestFixture.Heard();
+    private final ManifestFixture.RecordingListener listener = new ManifestFixture.RecordingListener();
 
     @BeforeEach
     void listen() {
-        log.manifest.addListener(heard);
+        log.manifest.addListener(listener);
     }
 
     private FileEntry entry(String path) {
@@ -45,19 +45,19 @@ class ManifestCommandsTest {
         assertThat(entry.contentLsn()).isEqualTo(new Lsn(1, 0));
         assertThat(log.manifest.count()).isEqualTo(1);
         assertThat(log.manifest.bytes()).isEqualTo(3);
-        assertThat(heard.events).containsExactly("1.0 puts [db/a.parquet@1.0] deletes []");
+        assertThat(listener.events).containsExactly("1.0 puts [db/a.parquet@1.0] deletes []");
     }
 
     @Test
     void aRemovedListenerGetsNoFurtherChanges() {
-        ManifestFixture.Heard remaining = new ManifestFixture.Heard();
+        ManifestFixture.RecordingListener remaining = new ManifestFixture.RecordingListener();
         log.manifest.addListener(remaining);
         log.apply(put("a", "one"));
 
-        log.manifest.removeListener(heard);
+        log.manifest.removeListener(listener);
         log.apply(put("b", "two"));
 
-        assertThat(heard.events).containsExactly("1.0 puts [a@1.0] deletes []");
+        assertThat(listener.events).containsExactly("1.0 puts [a@1.0] deletes []");
         assertThat(remaining.events).hasSize(2);
     }
 
@@ -76,7 +76,7 @@ class ManifestCommandsTest {
         assertThat(entry("a").contentLsn()).isEqualTo(new Lsn(2, 0));
         assertThat(log.manifest.count()).isEqualTo(1);
         assertThat(log.manifest.bytes()).isEqualTo(5);
-        assertThat(heard.events).containsExactly("1.0 puts [a@1.0] deletes []", "2.0 puts [a@2.0] deletes []");
+        assertThat(listener.events).containsExactly("1.0 puts [a@1.0] deletes []", "2.0 puts [a@2.0] deletes []");
     }
 
     /** Only new content changes the content's version. */
@@ -89,7 +89,7 @@ class ManifestCommandsTest {
         assertThat(entry("a").contentLsn()).isEqualTo(new Lsn(1, 0));
         assertThat(entry("a").lsn()).isEqualTo(new Lsn(2, 0));
         assertThat(entry("a").attributes().asMap()).containsEntry("tier", "cold");
-        assertThat(heard.events).hasSize(1);
+        assertThat(listener.events).hasSize(1);
     }
 
     /** Each operation in a log entry has its own version, even if the entry carries several changes. */
@@ -99,7 +99,7 @@ class ManifestCommandsTest {
 
         assertThat(entry("a").contentLsn()).isEqualTo(new Lsn(1, 0));
         assertThat(entry("b").contentLsn()).isEqualTo(new Lsn(1, 3));
-        assertThat(heard.events)
+        assertThat(listener.events)
                 .containsExactly(
                         "1.0 puts [a@1.0, b@1.1] deletes []",
                         "1.2 puts [] deletes [b@1.1]",
@@ -107,22 +107,22 @@ class ManifestCommandsTest {
     }
 
     @Test
-    void aPutOfWhatIsThereChangesNothing() {
+    void anIdenticalPutChangesNothing() {
         log.apply(put("a", "one"));
         FileEntry before = entry("a");
         assertThat(log.apply(put("a", "one"))).isEqualTo(Outcome.DONE);
         assertThat(entry("a")).isSameAs(before);
-        assertThat(heard.events).hasSize(1);
+        assertThat(listener.events).hasSize(1);
     }
 
     @Test
-    void aDeleteOfWhatIsNotThereChangesNothing() {
+    void aDeleteOfAMissingPathChangesNothing() {
         log.apply(put("a", "one"));
         assertThat(log.apply(delete("a"))).isEqualTo(Outcome.DONE);
         assertThat(log.apply(delete("a"))).isEqualTo(Outcome.DONE);
         assertThat(log.manifest.count()).isZero();
         assertThat(log.manifest.bytes()).isZero();
-        assertThat(heard.events).containsExactly("1.0 puts [a@1.0] deletes []", "2.0 puts [] deletes [a@1.0]");
+        assertThat(listener.events).containsExactly("1.0 puts [a@1.0] deletes []", "2.0 puts [] deletes [a@1.0]");
     }
 
     @Test
@@ -164,11 +164,11 @@ class ManifestCommandsTest {
         assertThat(log.apply(delete("a").delete("b", version(0, 0)))).isEqualTo(Outcome.CONFLICT);
 
         assertThat(log.manifest.count()).isEqualTo(1);
-        assertThat(heard.events).hasSize(1);
+        assertThat(listener.events).hasSize(1);
     }
 
     @Test
-    void aChangeNamesAPathOnce() {
+    void aChangeRejectsDuplicatePaths() {
         assertThatThrownBy(() -> put("a", "1").delete("a").in(1))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("a twice");
@@ -211,7 +211,7 @@ class ManifestCommandsTest {
         assertThat(ManifestFixture.all(log.manifest))
                 .extracting(FileEntry::path)
                 .containsExactly(FilePath.of("a"));
-        assertThat(heard.events)
+        assertThat(listener.events)
                 .containsExactly(
                         "3.0 puts [a@3.0] deletes []",
                         "4.0 puts [a/b@4.1, a/c@4.2] deletes [a@3.0]",
@@ -220,7 +220,7 @@ class ManifestCommandsTest {
 
     /** Otherwise a scan could take a part of a change for a change of its own. */
     @Test
-    void theManifestSaysThatAChangeIsNotYetAnnounced() {
+    void isMidChangeIsTrueWhileListenersReceiveAMultiFileChange() {
         List<Boolean> seen = new ArrayList<>();
         log.manifest.addListener(new ManifestListener() {
             @Override
@@ -238,7 +238,7 @@ class ManifestCommandsTest {
     }
 
     @Test
-    void aFailingListenerIsCountedAndNotFelt() {
+    void aFailingListenerIsCountedAndAffectsNeitherApplyNorOtherListeners() {
         log.manifest.addListener(new ManifestListener() {
             @Override
             public void changed(Lsn at, List<FileEntry> puts, List<FileEntry> deletes) {
@@ -248,7 +248,7 @@ class ManifestCommandsTest {
             @Override
             public void replaced() {}
         });
-        ManifestFixture.Heard later = new ManifestFixture.Heard();
+        ManifestFixture.RecordingListener later = new ManifestFixture.RecordingListener();
         log.manifest.addListener(later);
         List<Long> watched = new ArrayList<>();
         log.manifest.watchSession(ManifestFixture.NODE, () -> {

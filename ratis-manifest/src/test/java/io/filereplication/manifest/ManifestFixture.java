@@ -203,7 +203,7 @@ final class ManifestFixture {
     }
 
     /** Records the calls that a listener gets. */
-    static final class Heard implements ManifestListener {
+    static final class RecordingListener implements ManifestListener {
         final List<String> events = new ArrayList<>();
 
         @Override

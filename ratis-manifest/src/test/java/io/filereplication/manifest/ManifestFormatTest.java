@@ -96,7 +96,7 @@ class ManifestFormatTest {
     }
 
     @Test
-    void everyLevelOfAnEntryIsTried() {
+    void theUnknownFieldCasesCoverEveryNestedMessage() {
         // Entry, changes, change, put, attribute, expected, position, delete, expected, position.
         assertThat(withANewField(full())).hasSize(10);
     }
@@ -104,7 +104,7 @@ class ManifestFormatTest {
     /** An entry that this build does not understand is never skipped. */
     @ParameterizedTest
     @MethodSource("entriesOfANewerBuild")
-    void stopsBeforeAnEntryOfANewerBuildAndSaysWhatItNeeds(LogEntryProto newer) {
+    void stopsBeforeAnEntryOfANewerBuildAndReportsTheRequiredFormat(LogEntryProto newer) {
         assertThat(log.manifest.refusal(newer.toByteString())).contains("format 2");
         ApplyOutcome outcome = log.applyRaw(newer.toByteString());
 
@@ -122,7 +122,7 @@ class ManifestFormatTest {
 
     /** The newer build continues at the entry before which the old build stopped. */
     @Test
-    void goesOnAtTheStopAfterTheUpgrade() throws Exception {
+    void resumesAtTheSameEntryAfterTheUpgrade() throws Exception {
         log.apply(put("a", "one"));
         long epoch = log.session().epoch();
         ByteString enable = LogEntries.changes(NODE, epoch, 2, List.of(), 0, 2);
@@ -196,7 +196,7 @@ class ManifestFormatTest {
 
     /** No upgrade would help a node that stopped before garbage. */
     @Test
-    void garbageInTheLogChangesNothingAndStopsNobody() {
+    void garbageInTheLogChangesNothingAndDoesNotStopApply() {
         byte[] noise = new byte[64];
         Arrays.fill(noise, (byte) 0xff);
         ByteString whole = full().toByteString();
@@ -278,7 +278,7 @@ class ManifestFormatTest {
 
     /** Flips random bits of valid entries. Apply never throws, and two nodes always get the same result. */
     @Test
-    void noEntryWhateverItHoldsMakesApplyThrow() throws Exception {
+    void corruptEntriesNeverMakeApplyThrow() throws Exception {
         for (long seed = 0; seed < 300; seed++) {
             Random random = new Random(seed);
             ManifestFixture one = new ManifestFixture();
@@ -409,7 +409,7 @@ class ManifestFormatTest {
     }
 
     @Test
-    void anotherNodesNameIsPartOfItsEntry() {
+    void anEntryRecordsItsOriginNode() {
         log.open(NodeId.of("n2"), new UUID(1, 2));
         Session theirs = log.manifest.session(NodeId.of("n2"));
         assertThat(theirs).isNotNull();

@@ -42,7 +42,7 @@ class ManifestModelTest {
     };
 
     @Test
-    void isWhatAPlainMapWouldBeForEverySeed() throws Exception {
+    void behavesLikeAPlainMapForEverySeed() throws Exception {
         for (long seed = 0; seed < SEEDS; seed++) {
             try {
                 new Run(seed).run();

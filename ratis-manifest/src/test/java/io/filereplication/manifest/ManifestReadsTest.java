@@ -55,7 +55,7 @@ class ManifestReadsTest {
 
     /** Reading page by page takes no lock, and still shows every entry that exists all the time. */
     @Test
-    void whatIsThereDuringAWholeScanIsNeverSkipped() {
+    void anEntryThatExistsThroughoutAScanIsNeverSkipped() {
         for (int i = 0; i < 500; i += 2) {
             log.apply(put("kept-%03d".formatted(i), "x"));
         }
@@ -80,7 +80,7 @@ class ManifestReadsTest {
 
     /** The next page is found even if the last entry of the page before is deleted or the manifest is replaced. */
     @Test
-    void aPageBehindWhatHasGoneIsThePageBehindWhereItWas() throws Exception {
+    void pagingContinuesAfterAPathThatWasDeleted() throws Exception {
         ManifestFixture log = new ManifestFixture();
         log.apply(put("a", "1").put("b", "1").put("c", "1"));
         FilePath at = log.manifest.page(null, 2).get(1).path();

@@ -77,7 +77,7 @@ class ManifestSessionsTest {
     }
 
     @Test
-    void anOpeningThatArrivesTwiceDoesNotBeginAgain() {
+    void aDuplicateOpeningDoesNotResetTheSession() {
         log.apply(put("a", "x"));
         log.applied(LogEntries.open(NODE, PROCESS, Session.NONE));
         log.applied(LogEntries.open(NODE, PROCESS, log.session().epoch()));
@@ -94,7 +94,7 @@ class ManifestSessionsTest {
 
     /** In a snapshot, zero means that there is no history. */
     @Test
-    void aProcessOfZeroOpensNothing() {
+    void aProcessIdOfZeroOpensNoSession() {
         Manifest manifest = new Manifest(ManifestFixture.GROUP);
         manifest.apply(0, LogEntries.open(NODE, new UUID(0, 0), Session.NONE));
         assertThat(manifest.session(NODE)).isNull();
@@ -102,7 +102,7 @@ class ManifestSessionsTest {
     }
 
     @Test
-    void theSessionThatWasIdleLongestMakesWayForTheThousandAndFirst() throws Exception {
+    void theLeastRecentlyUsedSessionIsEvictedAtTheLimit() throws Exception {
         for (int i = 2; i <= ManifestState.MAX_SESSIONS; i++) {
             log.open(NodeId.of("node-" + i), new UUID(2, i));
         }
@@ -122,7 +122,7 @@ class ManifestSessionsTest {
 
     /** Otherwise its writer would send the same entry for ever. */
     @Test
-    void aNodeWhoseSessionMadeWayHearsItWithItsNextEntry() {
+    void aNodeIsNotifiedOfItsEvictedSessionWithItsNextEntry() {
         ByteString late = putInRound("a", "x", 1);
         List<Session> seen = new ArrayList<>();
         log.manifest.watchSession(NODE, () -> seen.add(log.manifest.session(NODE)));
@@ -140,7 +140,7 @@ class ManifestSessionsTest {
     }
 
     @Test
-    void newContentWhoseRoundIsOverIsRefused() {
+    void newContentWhoseRoundIsOverIsRejected() {
         log.endRound();
         assertThat(log.manifest.round()).isEqualTo(2);
         assertThat(log.applyAll(List.of(
@@ -153,7 +153,7 @@ class ManifestSessionsTest {
     }
 
     @Test
-    void deletesAndContentThatIsThereNeverExpire() {
+    void deletesAndPutsOfUnchangedContentNeverExpire() {
         log.applyAll(put("a", "x"), put("b", "x"));
         log.endRound();
         assertThat(log.applyAll(List.of(
@@ -184,13 +184,13 @@ class ManifestSessionsTest {
 
     @Test
     void anEntryBeforeTheAppliedIndexChangesNothing() {
-        ManifestFixture.Heard heard = new ManifestFixture.Heard();
+        ManifestFixture.RecordingListener listener = new ManifestFixture.RecordingListener();
         log.apply(put("a", "one"));
         ByteString next = log.next(List.of(delete("a").in(1)), 0);
-        log.manifest.addListener(heard);
+        log.manifest.addListener(listener);
         log.manifest.apply(1, next);
         assertThat(log.manifest.appliedIndex()).isEqualTo(1);
-        assertThat(heard.events).isEmpty();
+        assertThat(listener.events).isEmpty();
         assertThat(log.manifest.count()).isEqualTo(1);
     }
 }

@@ -45,7 +45,7 @@ class ManifestSnapshotTest {
     }
 
     @Test
-    void loadsWhatWasWritten() throws Exception {
+    void aSnapshotRestoresTheCompleteState() throws Exception {
         fill();
         Manifest loaded = loaded(log.snapshot());
         assertThat(all(loaded)).isEqualTo(all(log.manifest));
@@ -64,7 +64,7 @@ class ManifestSnapshotTest {
     }
 
     @Test
-    void everyTruncationIsRefused() {
+    void everyTruncationIsRejected() {
         fill();
         byte[] whole = log.snapshot();
         for (int length = 0; length < whole.length; length++) {
@@ -77,7 +77,7 @@ class ManifestSnapshotTest {
 
     /** Damage must not look like a newer format: an older snapshot repairs damage, an upgrade does not. */
     @Test
-    void everyFlippedBitIsRefusedAsDamage() {
+    void everyFlippedBitIsRejectedAsDamage() {
         fill();
         byte[] whole = log.snapshot();
         for (int bit = 0; bit < whole.length * 8; bit++) {
@@ -88,7 +88,7 @@ class ManifestSnapshotTest {
     }
 
     @Test
-    void aRefusedSnapshotLeavesTheManifestAsItWas() {
+    void aRejectedSnapshotLeavesTheManifestAsItWas() {
         fill();
         List<FileEntry> before = all(log.manifest);
         byte[] torn = Arrays.copyOf(log.snapshot(), 100);
@@ -100,7 +100,7 @@ class ManifestSnapshotTest {
 
     /** A snapshot of another group is rejected. Otherwise the node would delete the files of its own group. */
     @Test
-    void aSnapshotOfAnotherGroupIsRefused() {
+    void aSnapshotOfAnotherGroupIsRejected() {
         fill();
         Manifest other = new Manifest(GroupId.of("00000000-0000-0000-0000-000000000001"));
         assertThatThrownBy(() -> other.loadSnapshot(new ByteArrayInputStream(log.snapshot())))
@@ -110,19 +110,19 @@ class ManifestSnapshotTest {
 
     /** Listeners compare their files with the new manifest. */
     @Test
-    void listenersHearThatAManifestInUseWasReplaced() throws Exception {
+    void listenersAreNotifiedWhenAManifestInUseIsReplaced() throws Exception {
         fill();
-        ManifestFixture.Heard heard = new ManifestFixture.Heard();
+        ManifestFixture.RecordingListener listener = new ManifestFixture.RecordingListener();
         Manifest fresh = new Manifest(ManifestFixture.GROUP);
-        fresh.addListener(heard);
+        fresh.addListener(listener);
         fresh.loadSnapshot(new ByteArrayInputStream(log.snapshot()));
-        assertThat(heard.events).isEmpty();
+        assertThat(listener.events).isEmpty();
         fresh.loadSnapshot(new ByteArrayInputStream(log.snapshot()));
-        assertThat(heard.events).containsExactly("replaced");
+        assertThat(listener.events).containsExactly("replaced");
     }
 
     @Test
-    void whoeverWatchesASessionLooksAgainWhenASnapshotWasLoaded() throws Exception {
+    void loadingASnapshotNotifiesSessionWatchers() throws Exception {
         List<Long> seen = new ArrayList<>();
         Manifest behind = new Manifest(ManifestFixture.GROUP);
         behind.watchSession(ManifestFixture.NODE, () -> seen.add(behind.appliedIndex()));
@@ -133,7 +133,7 @@ class ManifestSnapshotTest {
 
     /** The snapshot shows the manifest as it was when the snapshot began, without a copy. */
     @Test
-    void showsItsIndexWhateverIsAppliedWhileItIsWritten() throws Exception {
+    void aSnapshotExcludesEntriesThatAreAppliedWhileItIsWritten() throws Exception {
         for (int i = 0; i < 3_000; i++) {
             log.apply(put("dir-%02d/file-%04d".formatted(i % 40, i), "x" + i));
         }

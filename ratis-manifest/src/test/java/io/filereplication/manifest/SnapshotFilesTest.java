@@ -123,7 +123,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void startsFromNothing() throws Exception {
+    void startsEmptyWithoutASnapshot() throws Exception {
         ManifestStateMachine machine = start();
         assertThat(machine.manifest().appliedIndex()).isEqualTo(-1);
         assertThat(machine.manifest().isSettled()).isTrue();
@@ -156,7 +156,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void refusesToStartWhenTheLogDoesNotCoverTheGapAndSaysWhatToDo() throws Exception {
+    void failsToStartWithAdviceIfTheLogDoesNotCoverTheGap() throws Exception {
         writeSnapshot(1, 3);
         writeSnapshot(1, 7);
         damage("snapshot.1_7");
@@ -171,13 +171,13 @@ class SnapshotFilesTest {
 
     /** If the log has lost its beginning and there is no snapshot, the node does not start with an empty manifest. */
     @Test
-    void refusesToStartWithoutTheSnapshotThatTheLogNeeds() throws Exception {
+    void failsToStartWithoutTheSnapshotThatTheLogNeeds() throws Exception {
         logBeginsAt(5);
         assertThatThrownBy(this::start).isInstanceOf(IOException.class).hasMessageContaining("there is no older one");
     }
 
     @Test
-    void refusesAnotherGroupsState() throws Exception {
+    void rejectsAnotherGroupsState() throws Exception {
         ManifestStateMachine machine = new ManifestStateMachine(new GroupId(new UUID(0, 1)), StateMachineObserver.NONE);
         opened.add(machine);
         assertThatThrownBy(() -> machine.initialize(SERVER, RaftGroupId.valueOf(GROUP.value()), storage))
@@ -203,7 +203,7 @@ class SnapshotFilesTest {
 
     /** Ratis purges the log up to the answer. */
     @Test
-    void answersWithTheOlderOfTwoSnapshotsHoweverManyEntriesAreInBetween() throws Exception {
+    void reportsTheOlderOfTwoSnapshotsHoweverManyEntriesAreInBetween() throws Exception {
         ManifestStateMachine machine = start();
         new ManifestFixture(machine.manifest()).apply(put("file", "x"));
         long older = FakeServer.SNAPSHOT_ENTRIES / 2;
@@ -244,7 +244,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void keepsWhatAnInterruptedInstallLeftUntilTheManifestIsLoaded() throws Exception {
+    void keepsTheFilesOfAnInterruptedInstallUntilTheManifestIsLoaded() throws Exception {
         writeSnapshot(1, 5);
         damage("snapshot.1_5");
         logBeginsAt(6);
@@ -257,7 +257,7 @@ class SnapshotFilesTest {
 
     /** Ratis calls {@code takeSnapshot} once for a request and sends the result to the operator. */
     @Test
-    void anOperatorsRequestIsAnsweredWithTheIndexOfADurableSnapshot() throws Exception {
+    void anOperatorsRequestReturnsTheIndexOfADurableSnapshot() throws Exception {
         ManifestStateMachine machine = start();
         new ManifestFixture(machine.manifest()).apply(put("file", "x"));
         for (int index = 1; index <= 2; index++) {
@@ -269,7 +269,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void keepsAsManySnapshotsAsItIsTold() throws Exception {
+    void followsTheRetentionPolicy() throws Exception {
         writeSnapshot(1, 3);
         writeSnapshot(1, 5);
         writeSnapshot(1, 7);
@@ -287,13 +287,13 @@ class SnapshotFilesTest {
 
     /** The manifest is replaced in one step, its listeners are called, and it is unsettled until then. */
     @Test
-    void anInstalledSnapshotTakesThePlaceOfTheManifest() throws Exception {
+    void anInstalledSnapshotReplacesTheManifest() throws Exception {
         ManifestStateMachine machine = start();
         ManifestFixture log = new ManifestFixture(machine.manifest());
         log.apply(put("old", "x"));
         machine.notifyTermIndexUpdated(1, 2);
-        ManifestFixture.Heard heard = new ManifestFixture.Heard();
-        machine.manifest().addListener(heard);
+        ManifestFixture.RecordingListener listener = new ManifestFixture.RecordingListener();
+        machine.manifest().addListener(listener);
 
         machine.pause();
         assertThat(machine.manifest().isSettled()).isFalse();
@@ -309,13 +309,13 @@ class SnapshotFilesTest {
         assertThat(machine.getLastAppliedTermIndex()).isEqualTo(TermIndex.valueOf(2, 7));
         assertThat(machine.getLatestSnapshot().getIndex()).isEqualTo(7);
         assertThat(machine.installedSnapshotIndex()).isEqualTo(7);
-        assertThat(heard.events).containsExactly("replaced");
+        assertThat(listener.events).containsExactly("replaced");
         assertThat(told).containsExactly("initialized -1", "installed 7");
     }
 
     /** Ratis also pauses and resumes without an install. The manifest in memory is then newer than any snapshot. */
     @Test
-    void resumesWithWhatItHasWhenNothingWasInstalled() throws Exception {
+    void resumesWithItsCurrentStateIfNothingWasInstalled() throws Exception {
         writeSnapshot(1, 3);
         ManifestStateMachine machine = start();
         new ManifestFixture(machine.manifest()).apply(put("newer", "x"));
@@ -371,7 +371,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void aSnapshotThatAnOlderBuildHasWronglyCalledDamagedIsNeverDeleted() throws Exception {
+    void aSnapshotThatAnOlderBuildHasWronglyMarkedAsDamagedIsNeverDeleted() throws Exception {
         writeSnapshot(1, 3);
         Files.writeString(stateMachineDirectory().resolve("snapshot.1_1.damaged"), "42");
         Files.writeString(stateMachineDirectory().resolve("snapshot.1_2.damaged"), "FRMANIF\n");
@@ -389,7 +389,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void anInstalledSnapshotOfAnotherStateMachineIsNotCalledDamaged() throws Exception {
+    void anInstalledSnapshotOfAnotherStateMachineIsNotMarkedAsDamaged() throws Exception {
         ManifestStateMachine machine = start();
         machine.pause();
         Files.writeString(stateMachineDirectory().resolve("snapshot.1_5"), "42");
@@ -401,7 +401,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void aDamagedInstallIsRefusedAndTheManifestStaysUnsettled() throws Exception {
+    void aDamagedInstallIsRejectedAndTheManifestStaysUnsettled() throws Exception {
         ManifestStateMachine machine = start();
         machine.pause();
         writeSnapshot(2, 7);
@@ -498,7 +498,7 @@ class SnapshotFilesTest {
     }
 
     @Test
-    void answersTheQuestionsOfMembersAndNoQueries() throws Exception {
+    void repliesToMemberRequestsAndRejectsOtherQueries() throws Exception {
         ManifestStateMachine machine = start();
         Message question = Message.valueOf("how many?");
         assertThat(machine.queryStale(question, 0)).isCompletedExceptionally();

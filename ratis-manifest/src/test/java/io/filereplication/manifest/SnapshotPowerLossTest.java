@@ -41,7 +41,7 @@ class SnapshotPowerLossTest {
     }
 
     @Test
-    void anInstalledSnapshotIsThereAfterAPowerLoss() throws Exception {
+    void anInstalledSnapshotSurvivesAPowerLoss() throws Exception {
         ManifestStateMachine machine = start();
         Path received = receive(7);
         machine.pause();
@@ -53,7 +53,7 @@ class SnapshotPowerLossTest {
 
     /** Ratis renames the received directory and deletes the log before it calls the state machine again. */
     @Test
-    void whatWasReceivedIsDurableBeforeItIsPutInPlace() throws Exception {
+    void aReceivedSnapshotIsDurableBeforeItIsMovedIntoPlace() throws Exception {
         ManifestStateMachine machine = start();
         Path received = receive(7);
         machine.pause();
@@ -69,7 +69,7 @@ class SnapshotPowerLossTest {
      * lost.
      */
     @Test
-    void aSnapshotThatAKilledProcessInstalledIsThereAfterAPowerLoss() throws Exception {
+    void aSnapshotThatAKilledProcessInstalledSurvivesAPowerLoss() throws Exception {
         putInPlace(receive(7));
         start();
 
@@ -77,7 +77,7 @@ class SnapshotPowerLossTest {
     }
 
     @Test
-    void anOwnSnapshotIsThereAfterAPowerLoss() throws Exception {
+    void aLocalSnapshotSurvivesAPowerLoss() throws Exception {
         ManifestStateMachine machine = start();
         new ManifestFixture(machine.manifest()).apply(put("a", "one"));
         machine.notifyTermIndexUpdated(3, 1);
@@ -87,7 +87,7 @@ class SnapshotPowerLossTest {
     }
 
     @Test
-    void aDamagedSnapshotStaysPutAsideAfterAPowerLoss() throws Exception {
+    void theRenameOfADamagedSnapshotSurvivesAPowerLoss() throws Exception {
         putInPlace(receive(7));
         Files.write(stateMachineDirectory().resolve("snapshot.1_9"), SnapshotFormat.MAGIC);
         Files.write(storage.getStorageDir().getCurrentDir().toPath().resolve("log_inprogress_8"), new byte[] {1});

@@ -93,7 +93,7 @@ class TornLogEntriesTest {
     }
 
     @Test
-    void aWholeLogStaysAsItIs() throws IOException {
+    void anIntactLogIsUnchanged() throws IOException {
         byte[] whole = allocated(written(entries(5)));
         Files.write(log, whole);
 
@@ -103,7 +103,7 @@ class TornLogEntriesTest {
     }
 
     @Test
-    void aDamagedEntryStays() throws IOException {
+    void aCorruptEntryIsNotTruncated() throws IOException {
         byte[] damaged = allocated(written(entries(5)));
         damaged[100] ^= 1;
         Files.write(log, damaged);
@@ -116,7 +116,7 @@ class TornLogEntriesTest {
 
     /** A wrong length can lead behind the end of the log, where the file has only zeros. */
     @Test
-    void anEntryStaysWhicheverBitOfItsBeginningIsWrong() throws IOException {
+    void anEntryWithAFlippedBitInItsHeaderIsNotTruncated() throws IOException {
         byte[] whole = allocated(written(entries(5)));
         for (int bit = 8 * SegmentedRaftLogFormat.getHeaderLength(); bit < 8 * 20; bit++) {
             byte[] damaged = whole.clone();

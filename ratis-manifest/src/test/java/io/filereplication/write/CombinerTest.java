@@ -145,7 +145,7 @@ final class CombinerTest {
     }
 
     @Test
-    void aFullBatchBeginsWhileTheMembersStillFetchTheLastOne() {
+    void aFullBatchStartsWhileTheMembersStillFetchThePreviousOne() {
         List<Integer> requests = new ArrayList<>();
         together(() -> {
             var unused = commit(add(node.files.change(), "full", "x".repeat(600 << 10)));
@@ -156,7 +156,7 @@ final class CombinerTest {
     }
 
     @Test
-    void onlyABatchThatOccupiesTheLinkBeginsWhileTheLastOneCommits() {
+    void onlyABatchThatFillsTheLinkStartsWhileThePreviousOneCommits() {
         List<Integer> requestCounts = new ArrayList<>();
         node.log.meanwhile = () -> {
             for (String path : List.of("a", "b")) {
@@ -179,7 +179,7 @@ final class CombinerTest {
     }
 
     @Test
-    void theNextBatchWaitsForTheCallersOfTheLastOneAsLongAsThatTook() {
+    void aBatchWaitsForReturningCallersAtMostThePreviousBatchsDuration() {
         Runnable slow = () -> node.time.advance(Duration.ofMillis(20));
         together(() -> {
             var unused = putAll("a", 3);
@@ -201,7 +201,7 @@ final class CombinerTest {
     }
 
     @Test
-    void nobodyWaitsAfterABatchThatSharedOnlyItsLogEntry() {
+    void aBatchThatSharedOnlyItsLogEntryDoesNotDelayTheNextOne() {
         node.voters = Set.of(OneNodesFiles.SELF);
         node.log.meanwhile = () -> {
             var unused = putAll("a", 3);
@@ -263,7 +263,7 @@ final class CombinerTest {
     }
 
     @Test
-    void aChangeThatFailsOrLacksItsQuorumDelaysNobody() {
+    void aChangeThatFailsOrLacksItsQuorumDoesNotDelayOthers() {
         node.exceptions.put(FilePath.of("full"), HoldAnswer.NO_ROOM);
         node.exceptions.put(FilePath.of("alone"), HoldAnswer.NO_ROOM);
         node.exceptions.put(FilePath.of("unwanted"), HoldAnswer.NOT_WANTED);
@@ -307,7 +307,7 @@ final class CombinerTest {
     }
 
     @Test
-    void changesThatNeverGetTheirQuorumDoNotLengthenThatDelay() {
+    void changesWithoutAQuorumDoNotLengthenTheBatchTimeout() {
         for (int i = 0; i < 3; i++) {
             node.exceptions.put(FilePath.of("stuck" + i), HoldAnswer.NOT_WANTED);
             node.whileHolding = () -> node.time.advance(Combiner.MAX_TIMEOUT);
@@ -318,7 +318,7 @@ final class CombinerTest {
     }
 
     @Test
-    void aSwitchThatHangsDelaysNobody() {
+    void aSwitchThatHangsDoesNotDelayRegistrations() {
         node.publishesNothing(true);
         var unused = putAll("a", 2);
         node.time.runReady();

@@ -103,7 +103,7 @@ final class FileChangeTest {
         assertThat(published).containsExactlyInAnyOrderEntriesOf(expected);
     }
 
-    private static ChangeRefusedException refusal(CompletableFuture<?> call) {
+    private static ChangeRefusedException rejection(CompletableFuture<?> call) {
         assertThat(call).isCompletedExceptionally();
         Throwable failure = catchThrowable(call::join).getCause();
         assertThat(failure).isInstanceOf(ChangeRefusedException.class);
@@ -241,7 +241,7 @@ final class FileChangeTest {
     }
 
     @Test
-    void aChangeIsDoneWhenEachPathIsAsExpected() throws Exception {
+    void aChangeSucceedsIfAllExpectationsHold() throws Exception {
         FileEntry one = put(A, "1");
 
         FileChange change = put(put(node.files.change(), A, "2"), B, "b");
@@ -252,14 +252,14 @@ final class FileChangeTest {
     }
 
     @Test
-    void aConflictNamesWhatIsRegisteredInsteadAndLeavesNoBytes() throws Exception {
+    void aConflictReportsTheCurrentEntriesAndLeavesNoBytes() throws Exception {
         FileEntry old = put(A, "1");
         FileEntry present = put(A, "2");
         FileEntry unexpected = put(B, "b");
 
         FileChange change = put(put(node.files.change(), B, "new"), C, "c");
         ChangeRefusedException refused =
-                refusal(commit(change.delete(A).expect(A, old).expect(B, null)));
+                rejection(commit(change.delete(A).expect(A, old).expect(B, null)));
 
         assertThat(refused.reason()).isEqualTo(Reason.CONFLICT);
         assertThat(refused.present()).isEqualTo(Map.of(A, present, B, unexpected));
@@ -271,19 +271,19 @@ final class FileChangeTest {
     }
 
     @Test
-    void aFileThatIsGoneConflictsWithTheExpectationOfIt() throws Exception {
+    void expectingADeletedFileConflicts() throws Exception {
         FileEntry old = put(A, "1");
         assertThat(commit(node.files.change().delete(A))).isCompleted();
 
         ChangeRefusedException refused =
-                refusal(commit(put(node.files.change(), A, "2").expect(A, old)));
+                rejection(commit(put(node.files.change(), A, "2").expect(A, old)));
 
         assertThat(refused).hasMessageContaining("d/a is not registered any more");
         assertThat(refused.present()).isEmpty();
     }
 
     @Test
-    void aConflictOfManyFilesHasAMessageThatPeopleCanRead() throws Exception {
+    void aConflictMessageListsAtMostTenFiles() throws Exception {
         FileChange change = node.files.change();
         for (int i = 0; i < 100; i++) {
             FilePath path = FilePath.of("many/" + i);
@@ -291,19 +291,19 @@ final class FileChangeTest {
             change.delete(path).expect(path, null);
         }
 
-        ChangeRefusedException refused = refusal(commit(change));
+        ChangeRefusedException refused = rejection(commit(change));
 
         assertThat(refused).hasMessageContaining("and 90 others");
         assertThat(refused.present()).hasSize(100);
     }
 
     @Test
-    void aFileThatWouldHaveToBeADirectoryIsNamed() throws Exception {
+    void aConflictBetweenAFileAndADirectoryNamesBothPaths() throws Exception {
         put(A, "1");
         put(FilePath.of("x/y/z"), "1");
 
         ChangeRefusedException refused =
-                refusal(commit(put(put(node.files.change(), FilePath.of("d/a/b"), "2"), FilePath.of("x/y"), "2")));
+                rejection(commit(put(put(node.files.change(), FilePath.of("d/a/b"), "2"), FilePath.of("x/y"), "2")));
 
         assertThat(refused)
                 .hasMessageContaining("d/a is a file, so d/a/b cannot be below it")
@@ -312,7 +312,7 @@ final class FileChangeTest {
 
     /** The old file {@code d/a} must not block the directory {@code d/a}. */
     @Test
-    void aFileMakesRoomForADirectoryInTheSameChange() throws Exception {
+    void oneChangeCanReplaceAFileWithADirectory() throws Exception {
         put(A, "1");
         FilePath below = FilePath.of("d/a/b");
 
@@ -338,7 +338,7 @@ final class FileChangeTest {
     }
 
     @Test
-    void aChangeWithTooFewCopiesIsRefusedAndLeavesNothing() throws Exception {
+    void aChangeWithTooFewCopiesIsRejectedAndLeavesNothing() throws Exception {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER);
         node.others.put(OTHER, HoldAnswer.NOT_WANTED);
         CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "rows"));
@@ -351,14 +351,14 @@ final class FileChangeTest {
     }
 
     @Test
-    void oneCopyIsEnoughForAChangeThatSaysSo() throws Exception {
+    void aChangeThatRequestsOneCopyNeedsNoOtherHolder() throws Exception {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, NodeId.of("n3"));
         assertThat(commit(put(node.files.change(), A, "rows").copies(1))).isCompleted();
     }
 
     /** A registered file may have had one copy from the start, or may be put again because its copies were lost. */
     @Test
-    void theSameContentAgainIsDoneOnlyWhenAMajorityHoldsIt() throws Exception {
+    void aPutOfUnchangedContentStillWaitsForAQuorum() throws Exception {
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, NodeId.of("n3"));
         FileEntry first =
                 commit(put(node.files.change(), A, "rows").copies(1)).join().get(0);
@@ -390,7 +390,7 @@ final class FileChangeTest {
 
     /** The round ends before the change is applied. */
     @Test
-    void anExpiredChangeIsPromisedAgainInThePresentRound() throws Exception {
+    void anExpiredChangeIsRetriedInTheCurrentRound() throws Exception {
         FileChange change = put(put(node.files.change(), A, "1"), B, "2");
         node.log.meanwhile = () -> {
             node.log.endRound(OTHER);
@@ -407,7 +407,7 @@ final class FileChangeTest {
     }
 
     @Test
-    void aChangeWithoutAnAnswerIsPublishedWholeWhenTheLogTakesIt() throws Exception {
+    void aTimedOutChangeIsPublishedCompletelyIfItCommitsLater() throws Exception {
         node.log.otherwise = Fate.LOST;
         CompletableFuture<List<FileEntry>> done = commit(put(put(node.files.change(), A, "1"), B, "2"));
         node.time.advance(CALL);
@@ -425,7 +425,7 @@ final class FileChangeTest {
      * This node installs a snapshot that contains its change, but another node has already deleted one of the files.
      */
     @Test
-    void aChangeWhoseFilesWereOverwrittenBeforeThisNodeHeardOfItEnds() throws Exception {
+    void aChangeThatIsSupersededWithinAnInstalledSnapshotHasAnUnknownOutcome() throws Exception {
         node.log.isBehind = true;
         CompletableFuture<List<FileEntry>> done = commit(put(put(node.files.change(), A, "1"), B, "2"));
         Change.Delete delete = new Change.Delete(A, null);
@@ -461,7 +461,7 @@ final class FileChangeTest {
         FileEntry present = put(A, "1");
         FileChange conflict = node.files.change().delete(A).attach("conflict".getBytes(StandardCharsets.UTF_8));
 
-        refusal(commit(conflict.expect(A, null)));
+        rejection(commit(conflict.expect(A, null)));
 
         assertThat(node.files.get(A)).isEqualTo(present);
         assertThat(node.log.application).containsExactly("done");
@@ -503,7 +503,7 @@ final class FileChangeTest {
         DeletedFile deleted = node.files.deleted("").get(0);
         FileEntry present = put(A, "2");
 
-        ChangeRefusedException refused = refusal(commit(node.files.change().restore(deleted)));
+        ChangeRefusedException refused = rejection(commit(node.files.change().restore(deleted)));
 
         assertThat(refused.present()).isEqualTo(Map.of(A, present));
         assertThat(node.files.deleted("")).isEmpty();
@@ -590,7 +590,7 @@ final class FileChangeTest {
     }
 
     @Test
-    void aChangeNamesAPathOnceAndEndsOnce() throws Exception {
+    void aChangeRejectsDuplicatePathsAndUseAfterItsCommit() throws Exception {
         try (FileChange change = put(node.files.change(), A, "1")) {
             assertThatThrownBy(() -> put(change, A, "2"))
                     .isInstanceOf(IllegalArgumentException.class)
@@ -605,7 +605,7 @@ final class FileChangeTest {
     }
 
     @Test
-    void anExpectationOfAPathThatTheChangeDoesNotWriteIsAMistake() throws Exception {
+    void anExpectationForAPathOutsideTheChangeIsRejected() throws Exception {
         try (FileChange change = put(node.files.change(), A, "1").expect(B, null)) {
             assertThatThrownBy(change::commitAsync)
                     .isInstanceOf(IllegalArgumentException.class)
@@ -615,7 +615,7 @@ final class FileChangeTest {
     }
 
     @Test
-    void aChangeOfTooManyOperationsIsRefusedAndLeavesNoBytes() throws Exception {
+    void aChangeOfTooManyOperationsIsRejectedAndLeavesNoBytes() throws Exception {
         try (FileChange change = put(node.files.change(), A, "1")) {
             for (int i = 0; i < Change.MAX_OPERATIONS; i++) {
                 change.delete(FilePath.of("x/" + i));
@@ -629,7 +629,7 @@ final class FileChangeTest {
     }
 
     @Test
-    void aSourceThatFailsLeavesNoBytesOfItAndKeepsTheOthers() throws Exception {
+    void aFailedSourceIsDiscardedWithoutAffectingTheOtherFiles() throws Exception {
         InputStream broken = new InputStream() {
             @Override
             public int read() throws IOException {
@@ -653,17 +653,17 @@ final class FileChangeTest {
     // Closing.
 
     @Test
-    void aCommitAfterTheNodeWasClosedIsRefusedAndLeavesNoBytes() throws Exception {
+    void aCommitAfterTheNodeWasClosedIsRejectedAndLeavesNoBytes() throws Exception {
         FileChange change = put(node.files.change(), A, "1");
         node.files.close();
 
-        assertThat(refusal(commit(change)).reason()).isEqualTo(Reason.CLOSED);
+        assertThat(rejection(commit(change)).reason()).isEqualTo(Reason.CLOSED);
         assertThat(node.kept()).isEmpty();
     }
 
     /** The node closes after the change is registered and before its files are published. */
     @Test
-    void aCommitEndsWhenTheNodeClosesAndTheNextProcessPublishesItsFiles() throws Exception {
+    void closingFailsAnUnpublishedCommitAndKeepsItsFiles() throws Exception {
         node.publishesNothing(true);
         CompletableFuture<List<FileEntry>> done = commit(put(node.files.change(), A, "1"));
         assertThat(done).isNotDone();
@@ -754,7 +754,7 @@ final class FileChangeTest {
 
     /** The program that made the source may clean up early. The open file still has all bytes. */
     @Test
-    void aSourceThatIsDeletedWhileItIsReadIsRegisteredWhole(@TempDir Path directory) throws Exception {
+    void aSourceThatIsDeletedWhileItIsReadIsRegisteredCompletely(@TempDir Path directory) throws Exception {
         Path source = meddledSource(directory, Files::delete);
 
         FileEntry entry = commit(node.files.change().put(A, source, Attributes.NONE))

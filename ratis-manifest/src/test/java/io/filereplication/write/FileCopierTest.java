@@ -107,7 +107,7 @@ final class FileCopierTest {
      */
     @ParameterizedTest
     @CsvSource({"false, false", "false, true", "true, false", "true, true"})
-    void aNodeThatWillDropTheFileIsNoCopy(boolean isBehind, boolean hasThird) throws Exception {
+    void aNodeThatWillDropTheFileDoesNotCountAsACopy(boolean isBehind, boolean hasThird) throws Exception {
         NodeId third = NodeId.of("n3");
         node.voters = Set.of(OneNodesFiles.SELF, OTHER, third);
         HoldAnswer held = HoldAnswer.held(Long.MAX_VALUE, ROWS.length());

@@ -106,7 +106,7 @@ final class FileReplicationTest {
         return catchThrowable(future::join).getCause();
     }
 
-    private static void assertRefused(CompletableFuture<?> call, Reason reason, String message) {
+    private static void assertRejected(CompletableFuture<?> call, Reason reason, String message) {
         assertThat(failure(call))
                 .hasMessageContaining(message)
                 .isInstanceOfSatisfying(
@@ -131,7 +131,7 @@ final class FileReplicationTest {
 
     /** Digest files are not fsynced. */
     @Test
-    void aFileOpensWithoutTheDigestsThatAPowerLossHasTaken() throws Exception {
+    void aFileOpensAfterAPowerLossHasDestroyedItsDigests() throws Exception {
         node.startPulling();
         FileEntry entry = put(A, new byte[(1 << 20) + 1]).join();
         node.close();
@@ -158,7 +158,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aReadThatTheLogDoesNotTakeIsReportedUntilTheLogWorks() {
+    void aStalledReadBarrierIsReportedUntilTheLogRecovers() {
         node.log.otherwise = Fate.LOST;
         var unused = node.files.awaitCurrent();
         node.time.advance(Duration.ofSeconds(9));
@@ -175,7 +175,7 @@ final class FileReplicationTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {true, false})
-    void putsThatFailOnAFullDiskAreReportedUntilOneSucceedsOrNobodyTries(boolean succeeds) throws Exception {
+    void aFullDiskIsReportedUntilAPutSucceedsOrPutsStop(boolean succeeds) throws Exception {
         node.startPulling();
         node.storage.failWhen(StorageException.Kind.NO_ROOM, step -> step.startsWith("write .filereplication/partial"));
         assertThat(put(A, BYTES)).isCompletedExceptionally();
@@ -195,7 +195,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aPutEndsWhenItIsRegisteredAndPublishedHere() throws Exception {
+    void aPutCompletesWhenItIsRegisteredAndPublishedLocally() throws Exception {
         node.startPulling();
 
         FileEntry entry = put(A, BYTES).join();
@@ -244,7 +244,7 @@ final class FileReplicationTest {
 
     @Test
     @Tag("slow")
-    void aPutEndsHoweverManyOthersWaitForFiles() throws Exception {
+    void aPutCompletesHoweverManyCallersWaitForOtherFiles() throws Exception {
         for (int i = 0; i < 20_000; i++) {
             var unused = node.files.awaitLocal(FilePath.of("waited/for-" + i), Duration.ofDays(1));
         }
@@ -257,7 +257,7 @@ final class FileReplicationTest {
 
     /** The same content causes no new event, but the put must still complete. */
     @Test
-    void aPutOfWhatIsRegisteredAlreadyEnds() throws Exception {
+    void aPutOfUnchangedContentKeepsTheVersion() throws Exception {
         node.startPulling();
         FileEntry first = put(A, BYTES).join();
 
@@ -269,7 +269,7 @@ final class FileReplicationTest {
 
     /** The source may grow after its size was read. */
     @Test
-    void whatIsCopiedAtATimeIsNeverAFewBytes() {
+    void theCopyBufferHasAMinimumAndAMaximumSize() {
         assertThat(List.of(0L, 1L, 10_000L, 1L << 40).stream().map(LocalFileChange::copyBytes))
                 .containsExactly(256 << 10, 8 << 10, 10_000, 256 << 10);
     }
@@ -285,22 +285,22 @@ final class FileReplicationTest {
 
     /** A refused put leaves no bytes, and the registered file stays. */
     @Test
-    void aRefusedPutDropsItsBytes() throws Exception {
+    void aRejectedPutDropsItsBytes() throws Exception {
         node.startPulling();
         put(A, BYTES).join();
 
         CompletableFuture<FileEntry> below = put(FilePath.of("d/a/b"), new byte[3]);
 
-        assertRefused(below, Reason.CONFLICT, "d/a is a file, so d/a/b cannot be below it");
+        assertRejected(below, Reason.CONFLICT, "d/a is a file, so d/a/b cannot be below it");
         node.log.fates.add(Fate.REFUSED);
-        assertRefused(put(A, new byte[3]), Reason.INVALID, "refuses");
+        assertRejected(put(A, new byte[3]), Reason.INVALID, "refuses");
         assertThat(node.kept()).isEmpty();
         assertThat(node.published(A)).isEqualTo(BYTES);
     }
 
     /** The put times out but is committed later. Until then, this node has the only copy. */
     @Test
-    void aPutWithoutAnAnswerKeepsItsBytesAndIsPublishedWhenTheLogTakesIt() throws Exception {
+    void aTimedOutPutKeepsItsBytesAndIsPublishedIfItCommitsLater() throws Exception {
         node.startPulling();
         node.log.otherwise = Fate.LOST;
         CompletableFuture<FileEntry> done = put(A, BYTES);
@@ -319,7 +319,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aPutWithoutAnAnswerDropsItsBytesWhenTheLogRefusesItLater() throws Exception {
+    void aTimedOutPutDropsItsBytesIfTheLogRejectsItLater() throws Exception {
         node.startPulling();
         node.log.otherwise = Fate.LOST;
         CompletableFuture<FileEntry> done = put(A, BYTES);
@@ -337,7 +337,7 @@ final class FileReplicationTest {
 
     /** The put expires after its caller has timed out. It must not be tried again. */
     @Test
-    void aPutWhoseCallerHasGivenUpIsNotRepeatedInTheNextRound() throws Exception {
+    void aTimedOutPutIsNotRetriedInTheNextRound() throws Exception {
         node.startPulling();
         node.log.otherwise = Fate.LOST;
         CompletableFuture<FileEntry> done = put(A, BYTES);
@@ -355,7 +355,7 @@ final class FileReplicationTest {
 
     /** The process ends after the registration and before it publishes the file. */
     @Test
-    void whatAnEarlierProcessPutIsPublishedByTheNext() throws Exception {
+    void aRegisteredPutIsPublishedAfterARestart() throws Exception {
         assertThat(put(A, BYTES)).isNotDone();
         assertThat(node.log.manifest.get(A)).isNotNull();
         assertThat(node.published(A)).isNull();
@@ -371,7 +371,7 @@ final class FileReplicationTest {
      * The process is killed after it sent the entry. The entry is committed before the next process opens its session.
      */
     @Test
-    void whatTheLogTakesFromAnEarlierProcessIsPublishedByTheNext() throws Exception {
+    void aPutThatCommittedLateIsPublishedAfterARestart() throws Exception {
         node.log.fates.add(Fate.DELAYED);
         assertThat(put(A, BYTES)).isNotDone();
         node.log.deliver();
@@ -383,7 +383,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void whatTheLogNeverTookFromAnEarlierProcessIsDroppedByTheNext() throws Exception {
+    void anUncommittedPutIsDroppedAfterARestart() throws Exception {
         node.log.otherwise = Fate.LOST;
         assertThat(put(A, BYTES)).isNotDone();
         startAgain();
@@ -403,7 +403,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aPutThatIsReplacedBeforeItWasPublishedEndsAndDropsItsBytes() throws Exception {
+    void aPutThatIsReplacedBeforeItIsPublishedCompletesAndDropsItsBytes() throws Exception {
         node.startPulling();
         node.puller.pause(); // no peer has the newer file
         node.publishesNothing(true);
@@ -422,7 +422,7 @@ final class FileReplicationTest {
 
     /** One log entry contains both the put and the delete. */
     @Test
-    void aPutThatIsDeletedInTheSameStepEndsAndDropsItsBytes() throws Exception {
+    void aPutThatIsDeletedInTheSameBatchCompletesAndDropsItsBytes() throws Exception {
         node.startPulling();
         CompletableFuture<FileEntry> other = put(FilePath.of("b"), BYTES);
         List<CompletableFuture<?>> calls = new ArrayList<>();
@@ -454,7 +454,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aPutThatIsReplacedBeforeItIsPublishedEndsAtOnce() throws Exception {
+    void aPutThatIsReplacedBeforeItIsPublishedCompletesImmediately() throws Exception {
         CompletableFuture<FileEntry> done = put(A, BYTES);
         assertThat(done).isNotDone();
 
@@ -464,7 +464,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aPutEndsAlsoWhenNoWorkerHasRoomForItsEnd() throws Exception {
+    void aPutCompletesAfterTheSchedulerWasFull() throws Exception {
         CompletableFuture<FileEntry> done = put(A, BYTES);
         node.time.setFull(true);
         registerElsewhere(A, "newer");
@@ -478,7 +478,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void refusesMorePutsThanMayWaitForTheirRegistration() throws Exception {
+    void rejectsAPutAboveTheLimitOfPendingPuts() throws Exception {
         node.log.otherwise = Fate.LOST;
         List<CompletableFuture<FileEntry>> waiting = new ArrayList<>();
         for (int i = 0; i < OneNodesFiles.MAX_PUTS; i++) {
@@ -513,7 +513,7 @@ final class FileReplicationTest {
      * only copy.
      */
     @Test
-    void aFileWhoseRegistrationIsUnknownIsKeptHoweverItsPathFares() throws Exception {
+    void aFileWithAnUnknownOutcomeIsKeptEvenIfItsPathIsDeleted() throws Exception {
         node.startPulling();
         put(A, BYTES).join();
         List<CompletableFuture<List<FileEntry>>> registered = new ArrayList<>();
@@ -541,7 +541,7 @@ final class FileReplicationTest {
 
     /** This node never publishes a file that its filter excludes, so the call must not wait for the publication. */
     @Test
-    void registeringWhatAnotherNodeRegisteredAndThisOneDoesNotWantEnds() throws Exception {
+    void registeringAnExcludedFileThatIsAlreadyRegisteredReturnsItsEntry() throws Exception {
         close();
         node = new OneNodesFiles((path, attributes) -> false);
         node.startPulling();
@@ -557,7 +557,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void verifyingWhatIsNotWantedHereSaysSo() throws Exception {
+    void verifyReportsAnExcludedFileAsUnwanted() throws Exception {
         close();
         node = new OneNodesFiles((path, attributes) -> false);
         registerElsewhere(A, "elsewhere");
@@ -567,7 +567,7 @@ final class FileReplicationTest {
 
     /** This node does not repair an unwanted copy, so {@code verify --wait} must not wait for a repair. */
     @Test
-    void aDamagedCopyOfWhatIsNotWantedAnyMoreIsNotCalledDamaged() throws Exception {
+    void verifyReportsADamagedCopyOfAnExcludedFileAsUnwanted() throws Exception {
         close();
         AtomicBoolean wanted = new AtomicBoolean(true);
         node = new OneNodesFiles((path, attributes) -> wanted.get());
@@ -600,7 +600,7 @@ final class FileReplicationTest {
     /** A second check must report the same, although the journal no longer lists the file as published. */
     @ParameterizedTest
     @ValueSource(strings = {"other it", "put", "put here and more", ""})
-    void aCopyThatIsNotWhatWasPutIsDamagedHoweverLongItIs(String content) throws Exception {
+    void verifyReportsAModifiedCopyOfAnyLengthAsDamaged(String content) throws Exception {
         node.startPulling();
         FileEntry entry = put(A, BYTES).join();
         node.collect(); // the second name would repair the file
@@ -612,7 +612,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aCopyThatIsGoneOrOfAnOlderVersionIsMissing() throws Exception {
+    void verifyReportsADeletedOrOutdatedCopyAsMissing() throws Exception {
         node.startPulling();
         FileEntry entry = put(A, BYTES).join();
         registerElsewhere(A, "newer");
@@ -624,7 +624,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void registeringATreeRegistersWhatLiesThereAndIsNotRegistered() throws Exception {
+    void registeringATreeSkipsRegisteredPaths() throws Exception {
         node.startPulling();
         put(A, BYTES).join();
         for (int i = 0; i < 30; i++) {
@@ -707,7 +707,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void registeringATreeEndsWhenTheNodeIsClosed() throws Exception {
+    void registeringATreeFailsWhenTheNodeIsClosed() throws Exception {
         node.storage.place(A, BYTES);
         CompletableFuture<TreeResult> done = node.files.registerTreeAsync("", Attributes.NONE);
 
@@ -717,7 +717,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void registeringATreeGoesOnWhenNoWorkerHasRoomForAWhile() {
+    void registeringATreeContinuesAfterTheSchedulerWasFull() {
         List<CompletableFuture<FileEntry>> asked = new ArrayList<>();
         TreeRegistration tree = new TreeRegistration(node.time, node.log.manifest, (self, paths) -> {
             List<CompletableFuture<FileEntry>> answers = paths.stream()
@@ -749,7 +749,7 @@ final class FileReplicationTest {
      * The hash of a large file takes minutes. Other puts need a worker between the answers of the holders and the log.
      */
     @Test
-    void aTreeOfLargeFilesHoldsUpNoOtherChange() {
+    void aTreeOfLargeFilesDoesNotOccupyAllWorkers() {
         CompletableFuture<FileEntry> hashed = new CompletableFuture<>();
         try (ThreadScheduler workers = new ThreadScheduler("client", LocalNode.WORKERS)) {
             TreeRegistration tree = new TreeRegistration(workers, node.log.manifest, (self, paths) -> {
@@ -771,7 +771,7 @@ final class FileReplicationTest {
 
     /** A deleted version is never published, so the call must not wait for its publication. */
     @Test
-    void registeringAFileThatIsDeletedMeanwhileEnds() throws Exception {
+    void aRegistrationCompletesIfItsFileIsDeletedConcurrently() throws Exception {
         node.storage.place(A, BYTES);
         CompletableFuture<FileEntry> done = node.files.registerAsync(A, Attributes.NONE);
         node.time.advance(Duration.ofSeconds(2));
@@ -786,7 +786,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void registeringAFileThatIsReplacedMeanwhileEnds() throws Exception {
+    void aRegistrationCompletesIfItsFileIsReplacedConcurrently() throws Exception {
         node.storage.place(A, BYTES);
         CompletableFuture<FileEntry> done = node.files.registerAsync(A, Attributes.NONE);
         node.time.runReady();
@@ -866,7 +866,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void aViewWaitsForItsIndexAndLeavesOutWhatTheFilterExcludes() throws Exception {
+    void aViewWaitsForItsIndexAndOmitsExcludedFiles() throws Exception {
         node.close();
         node = new OneNodesFiles((path, attributes) -> !path.startsWith("cold/"));
         try (PendingView view = node.files.beginView("")) {
@@ -962,7 +962,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void deletingSaysWhetherThereWasAFile() throws Exception {
+    void aDeleteReturnsTrueOnlyIfTheFileExisted() throws Exception {
         node.startPulling();
         put(A, BYTES).join();
 
@@ -975,7 +975,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void opensOnlyWhatIsRegisteredAndHere() {
+    void openFailsUnlessTheFileIsRegisteredAndLocal() {
         assertThatThrownBy(() -> node.files.open(A)).isInstanceOf(FileNotRegisteredException.class);
         registerElsewhere(A, "there");
         assertThatThrownBy(() -> node.files.open(A)).isInstanceOf(FileNotLocalException.class);
@@ -983,7 +983,7 @@ final class FileReplicationTest {
 
     /** This node's manifest still has the older version when the delete is sent. */
     @Test
-    void deletingTakesTheNewestVersionWhicheverThisNodeKnew() throws Exception {
+    void aDeleteRemovesAVersionThatThisNodeHadNotSeen() throws Exception {
         registerElsewhere(A, "old");
         CompletableFuture<Boolean> deleted = node.files.deleteAsync(A);
         node.log.meanwhile = () -> registerElsewhere(A, "new");
@@ -994,7 +994,7 @@ final class FileReplicationTest {
     }
 
     @Test
-    void closingEndsWhatIsUnderWayAndKeepsTheBytesForTheNextStart() throws Exception {
+    void closingFailsPendingCallsAndKeepsTheirBytesForTheNextStart() throws Exception {
         CompletableFuture<FileEntry> accepted = put(A, BYTES);
         node.log.otherwise = Fate.LOST;
         CompletableFuture<FileEntry> asked = put(FilePath.of("b"), BYTES);

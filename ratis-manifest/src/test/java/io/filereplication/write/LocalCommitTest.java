@@ -294,7 +294,7 @@ final class LocalCommitTest {
 
     /** The put has changed nothing here, but the snapshot would be the same if it had made a version. */
     @Test
-    void aCallerGetsNoInventedEntryIfTheSnapshotDoesNotTell() throws Exception {
+    void theOutcomeIsUnknownIfTheEntryCannotBeDerivedFromTheSnapshot() throws Exception {
         node.log.isBehind = true;
         putElsewhere("1", MINE);
 

@@ -45,7 +45,7 @@ final class WriterFaultsTest {
     private static final NodeId SELF = NodeId.of("n1");
 
     @Test
-    void eachChangeTakesEffectOnceOrNotAtAllAndItsCallerIsToldTheTruth() throws Exception {
+    void eachChangeTakesEffectAtMostOnceAndReportsItsActualOutcome() throws Exception {
         for (int seed = 0; seed < SEEDS; seed++) {
             int failing = seed;
             Throwable failure = catchThrowable(() -> new Run(failing).run());

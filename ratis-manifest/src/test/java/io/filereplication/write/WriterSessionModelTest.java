@@ -84,7 +84,7 @@ class WriterSessionModelTest {
     }
 
     @Test
-    void everyCallIsDoneExactlyOnceOrRefusedWhateverTheScheduleIs() throws Exception {
+    void everyCallIsAppliedExactlyOnceOrRejectedInEverySchedule() throws Exception {
         for (long seed = 0; seed < SCHEDULES; seed++) {
             try {
                 new World(seed, null, null).run();
@@ -106,7 +106,7 @@ class WriterSessionModelTest {
 
     @ParameterizedTest
     @EnumSource(Rule.class)
-    void withoutAnyOneOfTheRulesSomeScheduleDoesDamage(Rule rule) throws Exception {
+    void removingAnyRuleCausesAViolationInSomeSchedule(Rule rule) throws Exception {
         Set<String> seen = new HashSet<>();
         for (long seed = 0; seed < SCHEDULES_WITHOUT_A_RULE; seed++) {
             try {

@@ -107,7 +107,7 @@ final class WriterTest {
         return catchThrowable(future::join).getCause();
     }
 
-    private static void assertRefused(Pending pending, Reason reason) {
+    private static void assertRejected(Pending pending, Reason reason) {
         for (CompletableFuture<?> end : List.of(pending.response(), pending.decided())) {
             assertThat(failure(end))
                     .isInstanceOfSatisfying(
@@ -148,7 +148,7 @@ final class WriterTest {
     }
 
     @Test
-    void anEntryHoldsAboutAMegabyteOfChangesThatShareIt() throws Exception {
+    void changesAreBatchedIntoEntriesOfAtMostOneMib() throws Exception {
         Writer large = new Writer(
                 OTHER,
                 new UUID(2, 2),
@@ -170,7 +170,7 @@ final class WriterTest {
 
     /** The log would refuse a larger entry. */
     @Test
-    void changesShareNoEntryThatIsLargerThanAnEntryMayBe() {
+    void aBatchNeverExceedsTheMaximumEntrySize() {
         open();
         List<Pending> all = new ArrayList<>();
         for (int i = 0; i < 5; i++) {
@@ -184,7 +184,7 @@ final class WriterTest {
 
     /** A caller that has an answer reads its own write on this node. */
     @Test
-    void aResultHasTheEntriesRightBehindTheChange() {
+    void aResultHasTheEntriesAsOfItsOwnChange() {
         open();
         Pending both = submit(change(List.of("nothing"), content("a", "1", null), content("b", "2", null)));
         Pending next = submit(change(List.of("a"), content("b", "3", null)));
@@ -224,7 +224,7 @@ final class WriterTest {
     }
 
     @Test
-    void aChangeThatFitsIntoNoEntryIsRefusedWithTheWayOut() {
+    void anOversizedChangeIsRejectedWithAdviceToSplitIt() {
         open();
         Pending large = submit(change(
                 List.of(),
@@ -232,7 +232,7 @@ final class WriterTest {
                         .mapToObj(i -> content("d".repeat(200) + i, "x", null))
                         .toArray(Change.Put[]::new)));
 
-        assertRefused(large, Reason.INVALID);
+        assertRejected(large, Reason.INVALID);
         assertThat(failure(large.response())).hasMessageContaining("16384").hasMessageContaining("split it");
         assertIdle();
     }
@@ -240,7 +240,7 @@ final class WriterTest {
     // Lost, late and refused entries.
 
     @Test
-    void aLostEntryIsSentAgainTheSameBytes() {
+    void aLostEntryIsResentUnchanged() {
         open();
         log.fates.addAll(List.of(Fate.LOST, Fate.LOST, Fate.LOST));
         Pending put = submit(put("a"));
@@ -253,7 +253,7 @@ final class WriterTest {
     }
 
     @Test
-    void anAnswerThatWasLostIsFoundInTheOwnManifest() {
+    void theOutcomeIsReadFromTheLocalManifestIfTheReplyIsLost() {
         open();
         log.fates.add(Fate.ANSWER_LOST);
         Pending put = submit(put("a"));
@@ -281,7 +281,7 @@ final class WriterTest {
     }
 
     @Test
-    void anEntryThatTheLogRefusesIsRefusedForItsCallers() {
+    void anEntryThatTheLogRejectsFailsItsCalls() {
         open();
         log.fates.add(Fate.REFUSED);
         Pending refused = submit(put("a"));
@@ -289,7 +289,7 @@ final class WriterTest {
         Pending next = submit(put("b"));
         time.runReady();
 
-        assertRefused(refused, Reason.INVALID);
+        assertRejected(refused, Reason.INVALID);
         assertThat(failure(refused.response())).hasMessageContaining("refuses");
         assertThat(outcome(next)).isEqualTo(Outcome.DONE);
         assertIdle();
@@ -297,7 +297,7 @@ final class WriterTest {
 
     /** The log refuses the second copy of an entry, but the first copy may still be committed. */
     @Test
-    void aRefusalIsNoResultWhenAnEarlierCopyArrives() {
+    void aRejectedRetryIsIgnoredIfAnEarlierCopyCommits() {
         open();
         log.fates.addAll(List.of(Fate.DELAYED, Fate.REFUSED));
         Pending put = submit(put("a"));
@@ -311,12 +311,12 @@ final class WriterTest {
     }
 
     @Test
-    void anEarlierCopyThatArrivesAfterARefusalHasNoEffect() {
+    void anEarlierCopyThatArrivesAfterARejectionHasNoEffect() {
         open();
         log.fates.addAll(List.of(Fate.DELAYED, Fate.REFUSED));
         Pending put = submit(put("a"));
         time.advance(Duration.ofSeconds(1));
-        assertRefused(put, Reason.INVALID);
+        assertRejected(put, Reason.INVALID);
 
         log.deliver();
 
@@ -324,7 +324,7 @@ final class WriterTest {
     }
 
     @Test
-    void aLogThatRefusesEverythingIsNotAskedWithoutPause() {
+    void theWriterBacksOffIfTheLogRejectsEverything() {
         open();
         log.otherwise = Fate.REFUSED;
         Pending put = submit(put("a"));
@@ -339,7 +339,7 @@ final class WriterTest {
 
     /** The stopped leader hands over the lead, and the next leader accepts the entry. */
     @Test
-    void aLeaderThatStoppedBeforeANewerEntryRefusesNothingForGood() {
+    void anEntryIsRetriedIfTheLeaderHasStoppedBeforeANewerFormat() {
         open();
         log.fates.addAll(List.of(Fate.LEADER_STOPPED, Fate.LEADER_STOPPED));
         Pending put = submit(put("a"));
@@ -361,7 +361,7 @@ final class WriterTest {
     }
 
     @Test
-    void proposalsAreCountedWithTheirTimeWhateverBecomesOfThem() {
+    void failedAndSuccessfulProposalsAreCountedWithTheirLatency() {
         open();
         long before = writer.numbers().proposals();
         log.fates.add(Fate.LOST);
@@ -383,7 +383,7 @@ final class WriterTest {
     // Timeouts and threads.
 
     @Test
-    void aCallWithoutALeaderEndsInTimeAndTheLogTellsTheTruthLater() {
+    void aCallWithoutALeaderTimesOutAndReportsItsOutcomeLater() {
         open();
         log.otherwise = Fate.LOST;
         Pending inFlight = submit(put("a"));
@@ -395,7 +395,7 @@ final class WriterTest {
         CompletableFuture<ChangeResult> later = later(inFlight);
         assertThat(waiting.response()).isNotDone();
         time.advance(Duration.ofSeconds(1));
-        assertRefused(waiting, Reason.NOT_SENT);
+        assertRejected(waiting, Reason.NOT_SENT);
         assertThat(failure(waiting.response())).hasMessageContaining("Check that the group has a leader");
         assertThat(later).isNotDone();
 
@@ -412,14 +412,14 @@ final class WriterTest {
 
     /** Ratis's client blocks longer than the timeout of a call. */
     @Test
-    void callersAreAnsweredInTimeWhileTheLogBlocks() {
+    void callsTimeOutWhileTheLogBlocks() {
         open();
         Pending inFlight = submit(put("a"));
         AtomicReference<Pending> waiting = new AtomicReference<>();
         log.meanwhile = () -> {
             waiting.set(submit(put("b")));
             time.advance(TIMEOUT.plusSeconds(1));
-            assertRefused(waiting.get(), Reason.NOT_SENT);
+            assertRejected(waiting.get(), Reason.NOT_SENT);
             assertThat(later(inFlight)).isNotDone();
         };
         time.runReady();
@@ -429,7 +429,7 @@ final class WriterTest {
     }
 
     @Test
-    void anAnswerIsGivenLaterWhenNoWorkerHasRoomForIt() {
+    void aCallCompletesAfterTheSchedulerWasFull() {
         open();
         Pending first = submit(put("a"));
         log.meanwhile = () -> time.setFull(true);
@@ -446,7 +446,7 @@ final class WriterTest {
 
     /** A caller's callbacks must not run on the thread that applies the log. */
     @Test
-    void noFutureCompletesOnTheThreadThatApplies() throws Exception {
+    void noFutureCompletesOnTheApplyThread() throws Exception {
         List<String> seen = new ArrayList<>();
         watch(writer.opened(), "opened", seen);
         watch(writer.replaced(), "replaced", seen);
@@ -473,7 +473,7 @@ final class WriterTest {
 
     /** A callback may block until another call completes. */
     @Test
-    void whatACallerAttachesToAFutureMayWaitForTheNextCall() {
+    void aCallbackMayWaitForTheNextCall() {
         open();
         Pending first = submit(put("a"));
         Pending second = submit(put("b"));
@@ -491,7 +491,7 @@ final class WriterTest {
     // A node that is behind the leader.
 
     @Test
-    void anAnswerWaitsUntilTheOwnManifestShowsIt() {
+    void aCallCompletesOnlyAfterItsEntryIsAppliedLocally() {
         open();
         log.isBehind = true;
         Pending put = submit(put("a"));
@@ -531,7 +531,7 @@ final class WriterTest {
 
     /** The log contains the session of a killed process, but this node has not applied that entry yet. */
     @Test
-    void aNewProcessReplacesTheSessionOfTheLastOneWhenItHearsOfIt() {
+    void aNewProcessReplacesThePreviousSessionAfterCatchingUp() {
         log.isBehind = true;
         log.open(SELF);
         writer.start();
@@ -632,7 +632,7 @@ final class WriterTest {
         log.hasLeader = true;
         time.advance(Duration.ofMillis(10));
 
-        assertRefused(expired, Reason.NOT_SENT);
+        assertRejected(expired, Reason.NOT_SENT);
         assertThat(next.response()).isCompleted();
         assertThat(log.leader.get(FilePath.of("a"))).isNull();
     }
@@ -648,8 +648,8 @@ final class WriterTest {
                 Optional.of(Problem.Code.REMOVED.problem("removed")).filter(removed -> log.otherwise == Fate.LOST));
 
         CompletableFuture<Boolean> later = ((OutcomeUnknownException) failure(sent.response())).later();
-        assertRefused(queued, Reason.NOT_SENT);
-        assertRefused(submit(put("c")), Reason.NOT_SENT);
+        assertRejected(queued, Reason.NOT_SENT);
+        assertRejected(submit(put("c")), Reason.NOT_SENT);
 
         log.otherwise = Fate.ANSWERED;
         Pending next = submit(put("d"));
@@ -681,7 +681,7 @@ final class WriterTest {
     }
 
     @Test
-    void aRoundEndsOnceHoweverManyWantThat() throws Exception {
+    void repeatedRequestsEndARoundOnlyOnce() throws Exception {
         open();
         List<Pending> calls = List.of(writer.endRound(1), writer.endRound(1));
         time.runReady();
@@ -694,13 +694,13 @@ final class WriterTest {
     }
 
     @Test
-    void anEndOfARoundThatTheLogRefusesIsNotDone() throws Exception {
+    void aRoundContinuesIfTheLogRejectsItsEnd() throws Exception {
         open();
         log.fates.add(Fate.REFUSED);
         Pending refused = writer.endRound(1);
         time.runReady();
 
-        assertRefused(refused, Reason.INVALID);
+        assertRejected(refused, Reason.INVALID);
         assertThat(log.manifest.round()).isEqualTo(1);
     }
 
@@ -708,7 +708,7 @@ final class WriterTest {
 
     /** The manifest keeps 1,000 sessions and removes the one that was idle longest. */
     @Test
-    void aSessionThatMadeWayIsOpenedAgainForTheNextChange() {
+    void anEvictedSessionIsReopenedForTheNextChange() {
         open();
         log.openThousandOthers();
         time.runReady();
@@ -724,7 +724,7 @@ final class WriterTest {
     }
 
     @Test
-    void aChangeInFlightSurvivesThatItsSessionMadeWay() {
+    void aChangeInFlightSurvivesTheEvictionOfItsSession() {
         open();
         log.fates.addAll(List.of(Fate.DELAYED, Fate.LOST));
         Pending put = submit(put("a"));
@@ -759,7 +759,7 @@ final class WriterTest {
 
     /** The snapshot contains neither the session nor its last outcomes. */
     @Test
-    void theResultOfAnEntryInAnInstalledSnapshotIsUnknownWhenItsSessionMadeWay() throws Exception {
+    void theResultOfAnEntryInAnInstalledSnapshotIsUnknownIfItsSessionWasEvicted() throws Exception {
         open();
         log.isBehind = true;
         Pending put = submit(put("a"));
@@ -788,8 +788,8 @@ final class WriterTest {
 
         assertThat(writer.replaced()).isCompleted();
         assertThat(later(inFlight)).isNotDone();
-        assertRefused(waiting.get(), Reason.REPLACED);
-        assertRefused(submit(put("c")), Reason.REPLACED);
+        assertRejected(waiting.get(), Reason.REPLACED);
+        assertRejected(submit(put("c")), Reason.REPLACED);
         assertThat(log.proposals).hasSize(1);
         assertThat(log.manifest.count()).isZero();
         assertIdle();
@@ -798,7 +798,7 @@ final class WriterTest {
     // Limits on pending changes.
 
     @Test
-    void whoSubmitsTooMuchWaitsUntilThereIsRoom() throws Exception {
+    void submitBlocksAtTheLimitOfPendingOperations() throws Exception {
         open();
         log.fates.add(Fate.LOST);
         for (int i = 0; i < 100; i++) {
@@ -816,7 +816,7 @@ final class WriterTest {
     }
 
     @Test
-    void bytesTakeRoomToo() throws Exception {
+    void submitBlocksAtTheLimitOfPendingBytes() throws Exception {
         open();
         log.fates.add(Fate.LOST);
         for (int i = 0; i < 5; i++) {
@@ -845,7 +845,7 @@ final class WriterTest {
     }
 
     @Test
-    void whoWaitsForRoomIsRefusedInTime() throws Exception {
+    void aBlockedSubmitTimesOut() throws Exception {
         open();
         log.otherwise = Fate.LOST;
         fill();
@@ -855,7 +855,7 @@ final class WriterTest {
         time.advance(TIMEOUT);
         waiter.thread.join();
 
-        assertRefused(waiter.pending.get(), Reason.NOT_SENT);
+        assertRejected(waiter.pending.get(), Reason.NOT_SENT);
         assertThat(writer.pendingOperations()).isEqualTo(1);
     }
 
@@ -876,7 +876,7 @@ final class WriterTest {
     }
 
     @Test
-    void whoWaitsForRoomIsLetGoWhenTheWriterCloses() throws Exception {
+    void aBlockedSubmitFailsWhenTheWriterCloses() throws Exception {
         open();
         log.otherwise = Fate.LOST;
         fill();
@@ -885,13 +885,13 @@ final class WriterTest {
         writer.close();
         waiter.thread.join();
 
-        assertRefused(waiter.pending.get(), Reason.CLOSED);
+        assertRejected(waiter.pending.get(), Reason.CLOSED);
         assertThat(writer.pendingOperations()).isZero();
     }
 
     /** A call that waited long at the limit does not delay the timeouts of later calls. */
     @Test
-    void eachCallEndsWithinTheTimeOutAfterItWasTaken() throws Exception {
+    void eachCallEndsWithinTheTimeoutAfterItWasQueued() throws Exception {
         open();
         log.otherwise = Fate.LOST;
         fill();
@@ -904,7 +904,7 @@ final class WriterTest {
         time.advance(TIMEOUT);
 
         assertThat(waiter.pending.get().response()).isCompletedExceptionally();
-        assertRefused(next, Reason.NOT_SENT);
+        assertRejected(next, Reason.NOT_SENT);
     }
 
     /** A caller that blocks until there is room for its change. */
@@ -947,20 +947,20 @@ final class WriterTest {
         assertThat(outcome(decided)).isEqualTo(Outcome.DONE);
         assertThat(later(inFlight)).isNotDone();
         assertThat(current).isCompletedExceptionally();
-        assertRefused(waiting, Reason.CLOSED);
-        assertRefused(submit(put("c")), Reason.CLOSED);
+        assertRejected(waiting, Reason.CLOSED);
+        assertRejected(submit(put("c")), Reason.CLOSED);
         assertThat(failure(awaitCurrent())).isInstanceOf(ChangeRefusedException.class);
         assertThat(writer.pendingOperations()).isZero();
     }
 
     @Test
-    void aWriterThatIsClosedBeforeItsSessionIsOpenRefusesItsCalls() {
+    void aWriterThatIsClosedBeforeItsSessionIsOpenRejectsItsCalls() {
         Pending early = submit(put("a"));
         log.isBehind = true;
         writer.start();
         time.runReady();
         writer.close();
-        assertRefused(early, Reason.CLOSED);
+        assertRejected(early, Reason.CLOSED);
 
         log.isBehind = false;
         log.catchUp();
@@ -971,13 +971,13 @@ final class WriterTest {
     }
 
     @Test
-    void aWriterThatWasNeverStartedRefusesItsCallsInTimeAndCloses() {
+    void aWriterThatWasNeverStartedTimesOutItsCallsAndCloses() {
         Pending early = submit(put("a"));
         time.advance(TIMEOUT);
-        assertRefused(early, Reason.NOT_SENT);
+        assertRejected(early, Reason.NOT_SENT);
         Pending waiting = submit(put("b"));
         writer.close();
-        assertRefused(waiting, Reason.CLOSED);
+        assertRejected(waiting, Reason.CLOSED);
         writer.start();
         time.runReady();
 

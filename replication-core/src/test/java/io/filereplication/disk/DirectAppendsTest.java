@@ -91,7 +91,7 @@ final class DirectAppendsTest {
     }
 
     @Test
-    void readingAndCuttingComeAfterEarlierChunks() throws Exception {
+    void readsAndTruncationsWaitForEarlierChunks() throws Exception {
         try (Disk.Writer file = disk.write("file")) {
             appendChunks(file, 0, 9);
             ByteBuffer last = ByteBuffer.allocate(100);

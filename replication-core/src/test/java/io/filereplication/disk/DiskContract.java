@@ -36,7 +36,7 @@ abstract class DiskContract {
     }
 
     @Test
-    void writesReadsAndCuts() throws Exception {
+    void writesReadsAndTruncates() throws Exception {
         try (Disk disk = disk()) {
             try (Disk.Writer out = disk.write("a")) {
                 out.write(ByteBuffer.wrap(bytes("hello")), 0);
@@ -91,7 +91,7 @@ abstract class DiskContract {
     }
 
     @Test
-    void makesAndDeletesDirectories() throws Exception {
+    void createsAndDeletesDirectories() throws Exception {
         try (Disk disk = disk()) {
             disk.makeDirectory("d");
             disk.makeDirectory("d");
@@ -115,7 +115,7 @@ abstract class DiskContract {
 
     /** The stamp of a file changes with each write, even if the length stays the same. */
     @Test
-    void aChangeShows() throws Exception {
+    void aModificationChangesTheStamp() throws Exception {
         try (Disk disk = disk()) {
             write(disk, "a", "one");
             Disk.Seen before = Objects.requireNonNull(disk.stat("a"));
@@ -131,7 +131,7 @@ abstract class DiskContract {
 
     /** Another process may own the root after the close. */
     @Test
-    void doesNothingAfterItWasClosed() throws Exception {
+    void rejectsCallsAfterItWasClosed() throws Exception {
         Disk disk = disk();
         write(disk, "a", "one");
         disk.close();

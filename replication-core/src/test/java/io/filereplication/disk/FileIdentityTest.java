@@ -14,7 +14,7 @@ final class FileIdentityTest {
     private Path directory;
 
     @Test
-    void isWhatThePlatformSaysByName() throws Exception {
+    void matchesTheUnixDeviceAndInodeAttributes() throws Exception {
         Path link = Files.createSymbolicLink(directory.resolve("link"), directory);
         for (Path path : new Path[] {directory, Files.createFile(directory.resolve("file")), link}) {
             FileIdentity identity = FileIdentity.of(
@@ -33,7 +33,7 @@ final class FileIdentityTest {
     }
 
     @Test
-    void understandsOneFormOnly() {
+    void parsesOnlyTheUnixFormatOfAFileKey() {
         assertThat(FileIdentity.parse("(dev=fe01,ino=4711)")).isEqualTo(new FileIdentity(0xfe01, 4711));
         for (String other : new String[] {"", "null", "(dev=fe01)", "(dev=xyz,ino=1)", "(dev=1,ino=)", "dev=1,ino=2"}) {
             assertThat(FileIdentity.parse(other)).as(other).isNull();

@@ -93,7 +93,7 @@ final class LocalDiskTest extends DiskContract {
 
     /** A switch prunes empty directories while another thread walks the tree, or checks a path. */
     @Test
-    void aDirectoryThatIsPrunedMeanwhileDeniesNoAccess() throws Exception {
+    void aConcurrentlyPrunedDirectoryCausesNoAccessError() throws Exception {
         try (Disk disk = disk()) {
             race(() -> makeAndPruneDirectory(disk), () -> {
                 assertThat(disk.list("d")).isSubsetOf("file");
@@ -184,7 +184,7 @@ final class LocalDiskTest extends DiskContract {
 
     /** Other users must not read unverified or deleted files. */
     @Test
-    void onlyTheOwnerGetsIntoTheOwnDirectory() throws Exception {
+    void onlyTheOwnerCanAccessTheReservedDirectory() throws Exception {
         try (Disk disk = disk()) {
             assertThat(disk).isNotNull();
             Path own = root().resolve(FilePath.RESERVED_SEGMENT);
@@ -224,7 +224,7 @@ final class LocalDiskTest extends DiskContract {
 
     /** A symbolic link blocks one file of the change. */
     @Test
-    void aChangeThatTheDiskRefusesInPartLeavesAllFilesAsTheyWere() throws Exception {
+    void aChangeWithOneBlockedPathLeavesAllFilesUnchanged() throws Exception {
         try (Store store = fixture.start(disk())) {
             FileEntry old = fixture.pull(store, "old", CONTENT, 1);
             List<FileEntry> files = List.of(entry("a", CONTENT, 2), entry("link/b", CONTENT, 2));
@@ -248,7 +248,7 @@ final class LocalDiskTest extends DiskContract {
     }
 
     @Test
-    void aRemovalThatTheDiskRefusesIsReportedUntilItSucceeds() throws Exception {
+    void aFailedRemovalIsReportedUntilItSucceeds() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         try (Store store = fixture.start(disk)) {
             FileEntry file = fixture.pull(store, "stuck", CONTENT, 1);
@@ -264,7 +264,7 @@ final class LocalDiskTest extends DiskContract {
     }
 
     @Test
-    void saysBeforehandWhichNamesTheFileSystemRefuses() throws Exception {
+    void detectsUnsupportedFileNamesInAdvance() throws Exception {
         try (Disk disk = disk()) {
             disk.makeDirectory(Names.DIGESTS);
             // A registry of containers names its files after their digests, as the store names its own files.
@@ -282,7 +282,7 @@ final class LocalDiskTest extends DiskContract {
     }
 
     @Test
-    void saysBeforehandThatADirectoryIsNotWritable() throws Exception {
+    void detectsAReadOnlyDirectoryInAdvance() throws Exception {
         try (Disk disk = disk()) {
             Path directory = Files.createDirectory(root().resolve("locked"));
             Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("r-xr-xr-x"));
@@ -360,7 +360,7 @@ final class LocalDiskTest extends DiskContract {
 
     /** An unmounted disk must not look like an empty disk. */
     @Test
-    void refusesARootThatIsNotTheSameAnyMore() throws Exception {
+    void rejectsARootThatWasReplaced() throws Exception {
         try (Store store = fixture.start(disk())) {
             FileEntry entry = fixture.pull(store, "a", CONTENT, 1);
             Files.move(root(), temporary.resolve("unmounted"));
@@ -378,7 +378,7 @@ final class LocalDiskTest extends DiskContract {
     }
 
     @Test
-    void refusesARootThatIsInUse() throws Exception {
+    void rejectsARootThatIsInUse() throws Exception {
         try (Disk disk = disk()) {
             assertThat(disk).isNotNull();
             assertThatThrownBy(() -> LocalDisk.open(root())).hasMessageContaining("in use");
@@ -387,7 +387,7 @@ final class LocalDiskTest extends DiskContract {
     }
 
     @Test
-    void refusesARootBelowWhichTheLongestPathDoesNotFit() throws Exception {
+    void rejectsARootBelowWhichTheLongestPathDoesNotFit() throws Exception {
         Path deep = temporary.toRealPath();
         while (deep.toString().length() + 101 <= RootChecks.MAX_ROOT_BYTES) {
             deep = deep.resolve("d".repeat(100));
@@ -404,13 +404,13 @@ final class LocalDiskTest extends DiskContract {
     }
 
     @Test
-    void refusesFileNamesThatAreNotUtf8() {
+    void rejectsFileNamesThatAreNotUtf8() {
         assertThatThrownBy(() -> RootChecks.nameEncoding("ANSI_X3.4-1968")).hasMessageContaining("UTF-8 locale");
         assertThatThrownBy(() -> RootChecks.nameEncoding(null)).isInstanceOf(StorageException.class);
     }
 
     @Test
-    void tellsAnInterruptFromAnUnreadableFile() throws Exception {
+    void distinguishesAnInterruptFromAReadError() throws Exception {
         try (Disk disk = disk()) {
             write(disk, "a", "one");
             try (Disk.Reader in = Objects.requireNonNull(disk.read("a"))) {
@@ -444,7 +444,7 @@ final class LocalDiskTest extends DiskContract {
 
     /** A thread of the application can write the journal. An interrupt aborts neither the write nor the fsync. */
     @Test
-    void anInterruptDoesNotEndTheJournal() throws Exception {
+    void anInterruptDoesNotCloseTheJournal() throws Exception {
         try (Store store = fixture.start(disk())) {
             for (int i = 0; i < 3; i++) {
                 Thread.currentThread().interrupt();

@@ -17,7 +17,7 @@ final class MemoryDiskTest extends DiskContract {
     }
 
     @Test
-    void aPowerLossTakesWhateverWasNotSynced() throws Exception {
+    void aPowerLossDiscardsUnsyncedChanges() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         write(disk, "a", "one");
         assertThat(disk.now().losePower().stat("a")).as("the name").isNull();
@@ -36,7 +36,7 @@ final class MemoryDiskTest extends DiskContract {
 
     /** After a failed fsync the bytes can be read and the next fsync succeeds, but the disk contains zeros. */
     @Test
-    void aFailedSyncLosesBytesForGood() throws Exception {
+    void aFailedSyncLosesBytesPermanently() throws Exception {
         MemoryDisk disk = new MemoryDisk();
         write(disk, "a", "");
         disk.sync("");

@@ -31,7 +31,7 @@ final class SpaceReservationsTest {
     }
 
     @Test
-    void asksTheMediumOnceForManySmallFiles() throws Exception {
+    void queriesTheFreeSpaceOnceForManySmallFiles() throws Exception {
         for (int i = 0; i < 100; i++) {
             room.reserve(4_096).close();
         }
@@ -40,7 +40,7 @@ final class SpaceReservationsTest {
     }
 
     @Test
-    void whatSmallFilesMayTakeIsNotPromisedToOthers() throws Exception {
+    void spaceReservedInAdvanceForSmallFilesIsNotGrantedTwice() throws Exception {
         room.reserve(4_096).close();
         disk.space = new Disk.Space(2 * STEP, 0);
         room.reserve(4_096);
@@ -52,7 +52,7 @@ final class SpaceReservationsTest {
     }
 
     @Test
-    void aSmallFileIsTakenWhereAStepHasNoRoom() throws Exception {
+    void aSmallFileIsAcceptedEvenIfAnAdvanceReservationDoesNotFit() throws Exception {
         disk.space = new Disk.Space(5_000, 0);
 
         room.reserve(4_096);

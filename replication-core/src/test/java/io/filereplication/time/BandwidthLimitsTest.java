@@ -30,7 +30,7 @@ class BandwidthLimitsTest {
     }
 
     @Test
-    void absentIsUnlimited() {
+    void bandwidthIsUnlimitedByDefault() {
         for (int i = 0; i < 1_000; i++) {
             assertThat(limits.take("a", Integer.MAX_VALUE)).isZero();
         }
@@ -49,7 +49,7 @@ class BandwidthLimitsTest {
     }
 
     @Test
-    void whatHasGoneAlreadyIsWaitedForByTheNext() {
+    void bytesThatAreChargedAfterwardsDelayTheNextTransfer() {
         limits.charge("a", 1_000);
         assertThat(limits.take("a", 1_000)).as("there is no limit").isZero();
         limits.limitNode(OptionalLong.of(1_000));
@@ -62,7 +62,7 @@ class BandwidthLimitsTest {
     }
 
     @Test
-    void aChangeAppliesToWhoIsWaiting() {
+    void aNewLimitAppliesToWaitingTransfers() {
         limits.limitNode(OptionalLong.of(1));
         assertThat(limits.take("a", 1_000)).isZero();
         assertThat(limits.take("a", 1_000)).as("the wait is at most one second").isEqualTo(1_000_000_000L);
@@ -86,7 +86,7 @@ class BandwidthLimitsTest {
 
     @ParameterizedTest
     @ValueSource(longs = {0, -1, Long.MIN_VALUE})
-    void zeroIsRefused(long limit) {
+    void aLimitMustBePositive(long limit) {
         assertThatThrownBy(() -> limits.limitNode(OptionalLong.of(limit)))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining(String.valueOf(limit));

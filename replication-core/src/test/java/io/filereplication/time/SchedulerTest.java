@@ -11,7 +11,7 @@ class SchedulerTest {
     private final AtomicInteger runs = new AtomicInteger();
 
     @Test
-    void whatMustNotBeLostRunsAtOnceWhereThereIsRoom() {
+    void executeSoonNeedsNoTimerIfTheTaskIsAccepted() {
         scheduler.executeSoon(runs::incrementAndGet);
         scheduler.runAll();
 
@@ -20,7 +20,7 @@ class SchedulerTest {
     }
 
     @Test
-    void whatMustNotBeLostIsTriedAgainWhenItWasRefused() {
+    void executeSoonRetriesARejectedTask() {
         scheduler.refuseAfter(0);
         scheduler.executeSoon(runs::incrementAndGet);
         scheduler.runAll();

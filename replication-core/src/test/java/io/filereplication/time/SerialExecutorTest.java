@@ -27,7 +27,7 @@ class SerialExecutorTest {
     }
 
     @Test
-    void noTaskBeginsWhileAnotherOneBlocks() {
+    void noTaskStartsWhileAnotherOneBlocks() {
         executor.execute(() -> {
             executor.execute(() -> done.add("second"));
             scheduler.advance(Duration.ofSeconds(1));

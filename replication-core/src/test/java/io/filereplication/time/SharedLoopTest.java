@@ -18,7 +18,7 @@ class SharedLoopTest {
     private final List<Integer> done = new ArrayList<>();
 
     @Test
-    void asksNobodyWhileStepsAreFast() {
+    void requestsNoWorkerWhileStepsAreFast() {
         SharedLoop.run(List.of(1, 2, 3), scheduler, Scheduler.LOOP_THREADS, done::add);
         assertThat(done).containsExactly(1, 2, 3);
         assertThat(scheduler.pending()).isZero();
@@ -32,7 +32,7 @@ class SharedLoopTest {
     }
 
     @Test
-    void oneSlowStepAmongFastOnesAsksNobodyButThreeDo() {
+    void requestsAWorkerAfterThreeSlowStepsButNotAfterOne() {
         List<Integer> asked = new ArrayList<>();
         SharedLoop.run(List.of(0, 0, 0, 1, 0, 1, 1, 1, 0), scheduler, Scheduler.LOOP_THREADS, slow -> {
             asked.add(scheduler.pending());
@@ -45,7 +45,7 @@ class SharedLoopTest {
     }
 
     @Test
-    void doesEverythingItselfWhenNobodyIsIdle() {
+    void theCallerRunsAllStepsIfNoWorkerIsIdle() {
         SlowTicker busy = new SlowTicker();
         SharedLoop.run(List.of(1, 2, 3), busy, Scheduler.LOOP_THREADS, done::add);
         assertThat(done).containsExactly(1, 2, 3);
@@ -57,7 +57,7 @@ class SharedLoopTest {
 
     /** Every step is slow, and the tasks of the scheduler run inside the first step. */
     @Test
-    void doesEachStepOnceWhoeverDoesIt() {
+    void eachStepRunsExactlyOnce() {
         SharedLoop.run(List.of(1, 2, 3, 4, 5), scheduler, Scheduler.LOOP_THREADS, item -> {
             scheduler.advance(SLOW);
             done.add(item);
@@ -67,7 +67,7 @@ class SharedLoopTest {
     }
 
     @Test
-    void beginsNoStepAfterOneHasFailed() {
+    void startsNoStepAfterOneHasFailed() {
         SlowTicker busy = new SlowTicker();
         assertThatThrownBy(() -> SharedLoop.run(List.of(1, 2, 3, 4), busy, Scheduler.LOOP_THREADS, item -> {
                     if (item == 2) {
@@ -82,7 +82,7 @@ class SharedLoopTest {
     }
 
     @Test
-    void twoThreadsAreInTheirStepsAtOnce() {
+    void twoThreadsRunStepsConcurrently() {
         CountDownLatch both = new CountDownLatch(2);
         AtomicInteger together = new AtomicInteger();
         try (ThreadScheduler threads = new ThreadScheduler("shared-loop", 2)) {

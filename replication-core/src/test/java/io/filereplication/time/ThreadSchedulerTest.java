@@ -107,7 +107,7 @@ class ThreadSchedulerTest {
     }
 
     @Test
-    void closeInterruptsWhatRunsAndForgetsTheRest() throws InterruptedException {
+    void closeInterruptsRunningTasksAndDropsWaitingOnes() throws InterruptedException {
         CountDownLatch running = new CountDownLatch(2);
         AtomicInteger interrupted = new AtomicInteger();
         AtomicInteger late = new AtomicInteger();
@@ -134,7 +134,7 @@ class ThreadSchedulerTest {
 
     /** A thread that cannot be started must not stay in memory. */
     @Test
-    void keepsNothingOfAThreadThatWasNeverStarted() {
+    void doesNotRetainAThreadThatWasNeverStarted() {
         WorkerPool pool = new WorkerPool("never-started");
         WeakReference<Thread> thread = new WeakReference<>(pool.own(new Thread(() -> {})));
 
@@ -225,7 +225,7 @@ class ThreadSchedulerTest {
     }
 
     @Test
-    void refusesToHaveNoWorker() {
+    void requiresAtLeastOneWorker() {
         assertThatThrownBy(() -> new ThreadScheduler("none", 0)).hasMessageContaining("0");
     }
 
