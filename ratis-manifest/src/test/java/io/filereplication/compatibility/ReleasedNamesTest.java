@@ -12,6 +12,8 @@ import io.filereplication.metrics.PrometheusText;
 import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.node.config.S3Settings;
 import io.filereplication.plugin.FileReplicationConfigKeys;
+import io.filereplication.pull.PullerStats;
+import io.filereplication.serve.ServeStats;
 import java.lang.reflect.Field;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -25,7 +27,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.junit.jupiter.api.Test;
 
-/** Every setting and every metric of the released build is still there, with the same default and the same kind. */
+/** Every setting, metric and statistic of the released build is still there, with the same default and kind. */
 class ReleasedNamesTest {
     private static final String NO_DEFAULT = "(no default)";
 
@@ -98,5 +100,16 @@ class ReleasedNamesTest {
         }
 
         assertStillHasAll("metrics.txt", metrics);
+    }
+
+    @Test
+    void everyReleasedStatisticStillHasItsKey() throws Exception {
+        PullerStats pulling = new PullerStats(Map.of(), Map.of());
+        ServeStats serving = new ServeStats(false, 0, 0, 0, 0, 0, 0, 0, 0, 0, Map.of(), Map.of(), Map.of(), 0, 0);
+        List<String> keys = new ArrayList<>();
+        pulling.toMap().keySet().forEach(key -> keys.add("pullStats " + key));
+        serving.toMap().keySet().forEach(key -> keys.add("serveStats " + key));
+
+        assertStillHasAll("statistics.txt", keys);
     }
 }
