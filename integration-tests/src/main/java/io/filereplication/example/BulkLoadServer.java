@@ -26,8 +26,28 @@ import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.TimeDuration;
 
 /**
- * A Ratis server whose log entries name replicated files. See "A log entry that names a file" in
- * docs/advanced-embedding.md.
+ * A Ratis server whose log entries name replicated files. When a member applies such an entry, the file may not have
+ * arrived yet, and a replay may find a newer version. This class and {@link BulkLoadStateMachine} keep the replicas
+ * equal with the following procedure:
+ *
+ * <ol>
+ *   <li><b>Never use a path twice.</b> Put the file under a new path, such as {@code loads/<UUID>}, and submit your
+ *       entry after {@code put} has returned. No filter may exclude the path.
+ *   <li><b>Wait without a time limit.</b> In {@code applyTransaction}, repeat {@code awaitLocal} until it succeeds, and
+ *       then open the {@code FileEntry} that it returns. Your later entries wait too, but the file group continues.
+ *       Never skip the log entry after a timeout or a disk error.
+ *   <li><b>End the wait before you close the server</b>, because Ratis waits until every committed entry is applied.
+ *       From then on, return a failed future for each entry, leave your applied index unchanged, and take no snapshot.
+ *       The next start replays the entry.
+ *   <li><b>Copy the data into your state</b>, because a member that loads a snapshot never applies the entries that it
+ *       covers. Also store the loaded paths, so that a repeated entry has no effect.
+ *   <li><b>Delete a file only when every member has applied its entry and purged it from the log.</b> Until then, a
+ *       restart or a new member can replay the entry. Do not delete files while a member is unreachable or is being
+ *       added.
+ * </ol>
+ *
+ * <p>If you do not know whether your entry was committed, submit it again and keep the file. If a file was deleted too
+ * early, a member that needs it waits until you put the same bytes at that path again.
  */
 final class BulkLoadServer implements AutoCloseable {
     private static final RetryPolicy FOR_30_SECONDS =

@@ -137,7 +137,7 @@ class SizingIT {
 
     /** For the default settings, and an application's group with its file group. */
     private static long directBytesOfManual() throws IOException {
-        long mib = numberBefore(" MiB, plus")
+        long mib = numberBefore(" MiB for each node")
                 + numberBefore(" MiB for each of `file.replication.pull.workers`")
                         * FileReplicationConfigKeys.Pull.WORKERS_DEFAULT
                 + numberBefore(" MiB for each of `file.replication.serve.transfers`")

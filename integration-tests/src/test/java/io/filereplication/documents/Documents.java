@@ -87,6 +87,13 @@ final class Documents {
         return blocks;
     }
 
+    /** The first code block in the Javadoc of a source file or an HTML page. */
+    static Block javadocBlock(String source) throws IOException {
+        String[] parts = read(source).split("<pre>\\{@code\n|}</pre>", -1);
+        int line = (int) parts[0].lines().count();
+        return new Block(Path.of(source), "", line, parts[1].replaceAll("(?m)^ +\\*", ""));
+    }
+
     /** The text between the comments {@code <!-- begin NAME -->} and {@code <!-- end NAME -->}. */
     static String section(String document, String name) throws IOException {
         String text = read(document);

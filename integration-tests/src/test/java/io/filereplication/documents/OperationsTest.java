@@ -6,37 +6,46 @@ import io.filereplication.metrics.Catalogue;
 import io.filereplication.metrics.Metric;
 import io.filereplication.metrics.PrometheusText;
 import io.filereplication.plugin.FileReplicationConfigKeys;
+import java.io.IOException;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/**
- * The metrics and settings that docs/operations.md and docs/runbook.md name exist, and docs/reference.md lists every
- * metric.
- */
+/** The metrics and settings that docs/operations.md and docs/runbook.md name exist, and every metric is documented. */
 class OperationsTest {
     private static final String DOCUMENT = "docs/operations.md";
     private static final String RUNBOOK = "docs/runbook.md";
     private static final String ALERTS = "docs/deploy/alerts.yml";
     private static final String REFERENCE = "docs/reference.md";
+    private static final String FURTHER_METRICS = "docs/internals/metrics.md";
     private static final Pattern IN_PROMETHEUS = Pattern.compile("file_replication_[a-z0-9_]+");
     private static final Pattern SETTING = Pattern.compile("`(file\\.replication\\.[a-z.-]+)`");
 
-    /** {@code -Dreadme.update} writes the table into the document. */
     @Test
-    void tableOfMetricsIsThatOfTheCatalogue() throws Exception {
+    void theReferenceListsTheMetricsThatCallForAction() throws Exception {
+        assertHasTable(REFERENCE, table(metric -> !metric.act().isEmpty()));
+    }
+
+    @Test
+    void aSeparatePageListsAllOtherMetrics() throws Exception {
+        assertHasTable(FURTHER_METRICS, table(metric -> metric.act().isEmpty()));
+    }
+
+    /** {@code -Dreadme.update} writes the table into the document. */
+    private static void assertHasTable(String document, String table) throws IOException {
         if (System.getProperty("readme.update") != null) {
-            Documents.replaceSection(REFERENCE, "metrics", table());
+            Documents.replaceSection(document, "metrics", table);
         }
 
-        assertThat(Documents.section(REFERENCE, "metrics"))
-                .as("the metrics in docs/reference.md; CONTRIBUTING.md has the command that updates them")
-                .isEqualTo(table());
+        assertThat(Documents.section(document, "metrics"))
+                .as("the metrics in %s; CONTRIBUTING.md has the command that updates them", document)
+                .isEqualTo(table);
     }
 
     /** An alert on a metric that does not exist would never fire. */
@@ -88,10 +97,13 @@ class OperationsTest {
                 : Stream.of(name);
     }
 
-    private static String table() {
+    private static String table(Predicate<Metric.Description> isListed) {
         StringBuilder table = new StringBuilder("| metric | kind | meaning |\n").append("| --- | --- | --- |\n");
         for (Metric metric : Catalogue.all()) {
             Metric.Description description = metric.description();
+            if (!isListed.test(description)) {
+                continue;
+            }
             table.append("| `").append(description.name()).append("` | ");
             table.append(description.kind().name().toLowerCase(Locale.ROOT));
             if (!description.labels().isEmpty()) {

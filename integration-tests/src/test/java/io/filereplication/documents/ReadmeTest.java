@@ -18,12 +18,13 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks the documents against the code: commands, Java snippets, settings, statistics, links and names of tests. */
 class ReadmeTest {
     private static final Pattern LINK = Pattern.compile("\\]\\(([^)#:]*)(?:#([^)]*))?\\)");
     private static final Pattern HEADING = Pattern.compile("(?m)^#+ (.*)$");
-    private static final Pattern CODE = Pattern.compile("`([^`]+)`");
     private static final Pattern MAVEN = Pattern.compile("(?m)^ *mvn .*$");
     private static final Pattern OPTION =
             Pattern.compile("(-P|-pl |-Dbenchmark=|-Dtest=|-Dit\\.test=)[':]?([A-Za-z0-9-]+(?:,[A-Za-z0-9-]+)*)");
@@ -119,12 +120,10 @@ class ReadmeTest {
         }
     }
 
-    @Test
-    void theExampleOnTheFirstPageOfTheJavadocCompiles(@TempDir Path output) throws Exception {
-        String page = "ratis-manifest/src/main/javadoc/overview.html";
-        String example = Documents.read(page).split("<pre>\\{@code|}</pre>", -1)[1];
-
-        assertThat(Snippets.complaints(new Documents.Block(Path.of(page), "", 1, example), output))
+    @ParameterizedTest
+    @ValueSource(strings = {"javadoc/overview.html", "java/io/filereplication/manifest/Manifest.java"})
+    void theExampleInTheJavadocCompiles(String source, @TempDir Path output) throws Exception {
+        assertThat(Snippets.complaints(Documents.javadocBlock("ratis-manifest/src/main/" + source), output))
                 .isEmpty();
     }
 
@@ -153,14 +152,14 @@ class ReadmeTest {
 
     @Test
     void namesEveryStatistic() throws Exception {
-        List<String> documented = code(Documents.section("docs/reference.md", "statistics"));
+        List<String> documented = keysInJavadoc("pull/PullerStats.java");
 
         assertThat(documented).containsExactlyElementsOf(PullerStats.names());
     }
 
     @Test
     void namesEveryStatisticOfServing() throws Exception {
-        List<String> documented = code(Documents.section("docs/reference.md", "serving statistics"));
+        List<String> documented = keysInJavadoc("serve/ServeStats.java");
         ServeStats none = new ServeStats(false, 0, 0, 0, 0, 0, 0, 0, 0, 0, Map.of(), Map.of(), Map.of(), 0, 0);
 
         assertThat(documented).containsExactlyElementsOf(none.toMap().keySet());
@@ -279,8 +278,9 @@ class ReadmeTest {
         };
     }
 
-    private static List<String> code(String text) {
-        return CODE.matcher(text).results().map(found -> found.group(1)).toList();
+    private static List<String> keysInJavadoc(String source) throws IOException {
+        Documents.Block keys = Documents.javadocBlock("replication-core/src/main/java/io/filereplication/" + source);
+        return List.of(keys.text().strip().split(",\\s+"));
     }
 
     /**

@@ -3,8 +3,8 @@ package io.filereplication.model;
 import io.filereplication.CheckCounts;
 
 /**
- * The reasons for which a {@link ModelCheck} accepts a second result. If that limits a guarantee, docs/concepts.md must
- * state it.
+ * The reasons for which a {@link ModelCheck} accepts a second result. If that limits a guarantee, docs/concepts.md or
+ * docs/internals/edge-cases.md must state it.
  */
 enum ModelExcuse {
     // Steps.

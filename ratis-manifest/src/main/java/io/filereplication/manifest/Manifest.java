@@ -35,13 +35,51 @@ import org.slf4j.LoggerFactory;
  * The map from path to file entry of one group. The map is in memory, and its content depends only on the group's log.
  *
  * <p>Most applications use the plugin's state machine. An application with its own state machine can embed a manifest.
- * That state machine must
+ * That state machine must make the following calls, where {@code entry} is the data of the log entry at {@code index}:
  *
- * <ul>
- *   <li>pass every log entry that was made by {@link LogEntries} to {@link #apply},
- *   <li>pass the index of every other log entry to {@link #advanceTo},
- *   <li>write {@link #writeSnapshot} into its own snapshot, and call {@link #loadSnapshot} when it restores one.
- * </ul>
+ * <pre>{@code
+ * // In initialize; otherwise the server may fail to start after a power loss:
+ * TornLogEntries.remove(raftServer, storage);
+ * // In startTransaction, so that the leader rejects entries that can never take effect:
+ * if (manifest.stopped() != null) {
+ *     throw new ManifestStoppedException(manifest.stopped().sentence()); // pass this to transaction.setException
+ * } else if (LogEntries.isEntry(entry) && manifest.refusal(entry) != null) {
+ *     throw new InvalidProposalException(manifest.refusal(entry)); // pass this to transaction.setException
+ * }
+ * // In applyTransaction:
+ * if (manifest.stopped() != null) {
+ *     return; // return a failed future, even for your own entries
+ * } else if (LogEntries.isEntry(entry)) {
+ *     ApplyOutcome outcome = manifest.apply(index, entry);
+ *     if (outcome instanceof ApplyOutcome.Applied applied) {
+ *         applied.application().forEach(bytes -> System.out.println(bytes.toStringUtf8())); // change your own state
+ *         Message reply = Message.valueOf(applied.reply()); // return this reply
+ *     }
+ * } else {
+ *     manifest.advanceTo(index); // for your own entries
+ * }
+ * // In notifyTermIndexUpdated, which Ratis calls for its own entries:
+ * if (manifest.stopped() == null) {
+ *     manifest.advanceTo(index);
+ * }
+ * // In notifyLogFailed, so that the status reports that the log cannot be written until a restart:
+ * plugin.group(group.getGroupId()).logFailed(cause);
+ * // In takeSnapshot, on the thread that applies entries, after you have written your own state:
+ * if (manifest.history() != null) { // otherwise the manifest is empty, and the snapshot keeps your old format
+ *     manifest.writeSnapshot(out);
+ * }
+ * // In initialize and reinitialize, for the snapshot at index. The manifest must be the last part of its file:
+ * if (in.available() > 0) {
+ *     manifest.loadSnapshot(in);
+ * } else {
+ *     manifest.advanceTo(index);
+ * }
+ * // In queryStale, which members use for requests such as "status". For your own queries, the answer is empty:
+ * Optional<ByteString> answer = plugin.group(group.getGroupId()).answer(question);
+ * }</pre>
+ *
+ * <p>The manifest stops at an entry that needs a newer release. Until this member is upgraded, return a failed future
+ * for that entry and all later ones, and take no snapshot.
  *
  * <p><b>Threads:</b> {@link #apply}, {@link #advanceTo}, {@link #beginSnapshot} and {@link #loadSnapshot} are called by
  * one thread at a time, in log order. Any thread may call the other methods at any time. Readers take no lock, and

@@ -153,8 +153,8 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".pull";
 
         /**
-         * The number of workers for large files (over 1 MiB), and also for small files. Together, both kinds of files
-         * use at most one worker more than this number.
+         * The maximum number of workers that fetch large files (over 1 MiB). Small files have the same limit. The pool
+         * has one extra worker, so that neither kind can block the other.
          */
         String WORKERS_KEY = PREFIX + ".workers";
 

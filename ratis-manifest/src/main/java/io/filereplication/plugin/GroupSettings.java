@@ -100,9 +100,8 @@ public record GroupSettings(
     }
 
     /**
-     * Returns a copy that uses a manifest inside the application's own state machine. That state machine has three
-     * duties: it passes the manifest the log entries that {@link io.filereplication.manifest.LogEntries#isEntry}
-     * recognizes, writes the manifest into its snapshot, and handles stale reads with {@link ReplicatedGroup#answer}.
+     * Returns a copy that uses a manifest inside the application's own state machine. {@link Manifest} lists the calls
+     * that this state machine must make.
      *
      * <p>The plugin transfers the leadership of such a group only if the leader's manifest has stopped, so transfer it
      * yourself before a planned stop. The metrics {@code snapshot_index}, {@code snapshot_installed_index} and

@@ -28,6 +28,7 @@ class PrometheusTextTest {
     private static final Path DOCUMENT = Path.of("../docs/operations.md");
     private static final Path ALERTS = Path.of("../docs/deploy/alerts.yml");
     private static final Path REFERENCE = Path.of("../docs/reference.md");
+    private static final Path FURTHER_METRICS = Path.of("../docs/internals/metrics.md");
     /** A metric in an alert rule, with its label selectors. */
     private static final Pattern SELECTED = Pattern.compile("(file_replication_[a-z0-9_]+[a-z0-9])(?:\\{([^}]*)})?");
 
@@ -97,7 +98,7 @@ class PrometheusTextTest {
         Map<String, PrometheusParser.Family> families =
                 PrometheusParser.parse(PrometheusText.of(List.of(group("n1", Readings.from(1_000)))));
         int rows = 0;
-        Matcher row = ROW.matcher(Files.readString(REFERENCE));
+        Matcher row = ROW.matcher(Files.readString(REFERENCE) + Files.readString(FURTHER_METRICS));
         while (row.find()) {
             rows++;
             String kind = row.group(2);

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** The manual's table "Changes to your server" tells an adopter what acts on the program's own groups. */
+/** The table "Interceptors and reflection" tells an adopter what acts on the program's own groups. */
 @Tag("slow")
 class HostChangesTest {
     private static final Pattern INTERCEPTOR_ROW = Pattern.compile("(?m)^\\| interceptor `(\\w+)` \\|.+\\|.+\\|$");
@@ -25,7 +25,7 @@ class HostChangesTest {
     @Test
     void theTableHasExactlyTheInstalledInterceptors(@TempDir Path directory) throws Exception {
         List<String> documented = INTERCEPTOR_ROW
-                .matcher(Files.readString(Path.of("../docs/advanced-embedding.md")))
+                .matcher(Files.readString(Path.of("../docs/internals/ratis.md")))
                 .results()
                 .map(row -> row.group(1))
                 .toList();

@@ -4,7 +4,7 @@ import io.filereplication.CheckCounts;
 
 /**
  * The reasons for which a {@link Check} accepts a result that it would otherwise reject. If such a result limits a
- * guarantee, docs/concepts.md must state it.
+ * guarantee, docs/concepts.md or docs/internals/edge-cases.md must state it.
  */
 enum Excuse {
     // Paths and readers.

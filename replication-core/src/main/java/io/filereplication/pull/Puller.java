@@ -131,6 +131,9 @@ public final class Puller implements ManifestListener, StoreHost.Wanted, AutoClo
      * puller to the listeners of the manifest, and then call {@link #start()}. Closing the puller releases the
      * directory, and does not close {@code fetcher}.
      *
+     * <p>The puller publishes a file only if it has the registered SHA-256, but authentication, encryption and timeouts
+     * are up to your fetcher. The directory is not a member: it serves no peer, and does not count as a copy of a put.
+     *
      * <p>The directory has its own trash with the default limits. If the directory is newer than the manifest or
      * belongs to another history, for example after a recovery of the group, the puller stops removing files, and
      * {@link #problem()} says why. Such a puller cannot accept the manifest, so open it on a new directory.

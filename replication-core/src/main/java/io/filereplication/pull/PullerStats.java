@@ -38,7 +38,19 @@ public record PullerStats(Map<PullNumber, Long> numbers, Map<NodeId, PeerPullSta
                 .collect(Collectors.toCollection(LinkedHashSet::new));
     }
 
-    /** All numbers by their documented names, in the documented order; unmodifiable. */
+    /**
+     * Returns all numbers as an unmodifiable map. {@link PullNumber#meaning()} explains each. The keys are, in this
+     * order:
+     *
+     * <pre>{@code
+     * missing, unavailable, missing_bytes, oldest_missing_age_ms, without_room, blocked, paused, queue_depth,
+     * in_flight, publishing, enqueued, skipped_self, skipped_local, skipped_duplicate, skipped_unwanted, superseded,
+     * pulled, published_local, pulled_bytes, failed, deferred, checksum_mismatch, peer_lookup_failure,
+     * file_not_on_peer, unreachable, bad_offset_server, auth_failure, storage_failure, resumed, resumed_bytes,
+     * rerouted, catch_up_started_at, catch_up_completed_at, catch_up_scans, catch_up_entries_scanned,
+     * catch_up_enqueued, catch_up_skipped, catch_up_in_flight, catch_up_failed, catch_up_deferred
+     * }</pre>
+     */
     public Map<String, Long> toMap() {
         Map<String, Long> map = new LinkedHashMap<>();
         numbers.forEach((number, value) -> map.put(number.documentedName(), value));

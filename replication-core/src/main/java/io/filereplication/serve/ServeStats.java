@@ -61,8 +61,16 @@ public record ServeStats(
     }
 
     /**
-     * All numbers except those of single peers, under their documented names and in the documented order. Unmodifiable.
-     * Kinds and reasons that never occurred have the value 0.
+     * Returns all numbers except those of single peers, as an unmodifiable map. Kinds and reasons that never occurred
+     * have the value 0. The keys are, in this order:
+     *
+     * <pre>{@code
+     * paused, transfers, sessions_proven, sessions_unproven, requests, files, bytes, waits, stalled_readers, hellos,
+     * unanswered, unserved, refused, refused_file_not_here, refused_busy, refused_bad_offset, refused_version,
+     * refused_not_member, refused_invalid_path, refused_malformed, auth_failure, auth_failure_malformed,
+     * auth_failure_unknown_key, auth_failure_hello_tag, auth_failure_repeated_hello, auth_failure_unknown_session,
+     * auth_failure_withdrawn_secret, auth_failure_request_tag, auth_failure_repeated_counter
+     * }</pre>
      */
     public Map<String, Long> toMap() {
         Map<String, Long> map = new LinkedHashMap<>();

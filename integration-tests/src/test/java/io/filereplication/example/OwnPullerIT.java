@@ -1,4 +1,4 @@
-package io.filereplication.documents;
+package io.filereplication.example;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -9,9 +9,6 @@ import io.filereplication.NodeId;
 import io.filereplication.cluster.TestCluster;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.testing.ApiList;
-import java.lang.reflect.Method;
-import java.net.URL;
-import java.net.URLClassLoader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
@@ -21,19 +18,16 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the example of docs/advanced-embedding.md that opens a puller with its own fetcher and resolver. */
+/** Runs {@link Mirror}, which opens a puller with its own fetcher and resolver. */
 @Tag("slow")
 class OwnPullerIT {
     @TempDir
     Path directory;
 
     @Test
-    void theDocumentedMirrorUsesOnlyTheApiAndFollowsAGroup() throws Exception {
-        Path classes = Files.createDirectory(directory.resolve("classes"));
-        assertThat(Snippets.complaints(ExistingProgram.snippet("Puller.open("), classes))
-                .isEmpty();
+    void theMirrorUsesOnlyTheApiAndFollowsAGroup() throws Exception {
         assertThat(new ClassFileImporter()
-                        .importPath(classes).get("Mirror").getDirectDependenciesFromSelf().stream()
+                        .importClass(Mirror.class).getDirectDependenciesFromSelf().stream()
                                 .map(use -> use.getTargetClass().getName().replaceFirst("\\$.*", ""))
                                 .filter(name -> name.startsWith("io.filereplication.")))
                 .isNotEmpty()
@@ -42,19 +36,14 @@ class OwnPullerIT {
         byte[] large = new byte[2_500_000];
         new Random(1).nextBytes(large);
         Path mirror = directory.resolve("mirror");
-        try (TestCluster cluster = new TestCluster(directory.resolve("cluster"), 1).start();
-                URLClassLoader loader = new URLClassLoader(
-                        new URL[] {classes.toUri().toURL()}, getClass().getClassLoader())) {
-            Method start =
-                    loader.loadClass("Mirror").getDeclaredMethod("start", ReplicatedGroup.class, Map.class, Path.class);
-            start.setAccessible(true);
+        try (TestCluster cluster = new TestCluster(directory.resolve("cluster"), 1).start()) {
             Map<NodeId, Path> mounts = new LinkedHashMap<>();
             mounts.put(NodeId.of("absent"), directory.resolve("absent"));
             mounts.put(NodeId.of(cluster.member(1).id()), cluster.storageRoot(1));
             ReplicatedGroup group = cluster.node(1).group();
             put(group, "before", large);
 
-            try (AutoCloseable running = (AutoCloseable) start.invoke(null, group, mounts, mirror)) {
+            try (Mirror running = Mirror.start(group, mounts, mirror)) {
                 put(group, "a/after", new byte[] {1});
                 cluster.await(
                         "both files",
@@ -63,7 +52,7 @@ class OwnPullerIT {
             }
 
             group.files().delete(FilePath.of("before"));
-            try (AutoCloseable restarted = (AutoCloseable) start.invoke(null, group, mounts, mirror)) {
+            try (Mirror restarted = Mirror.start(group, mounts, mirror)) {
                 cluster.await("the delete", () -> Files.notExists(mirror.resolve("before")));
                 assertThat(mirror.resolve("a/after")).hasBinaryContent(new byte[] {1});
             }
