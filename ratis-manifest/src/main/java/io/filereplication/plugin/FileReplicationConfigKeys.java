@@ -42,8 +42,8 @@ public interface FileReplicationConfigKeys {
 
     /**
      * Sets the keys of Ratis whose defaults do not suit a long-running server, unless they are set already: longer
-     * election timeouts, faster retries, fewer repeated warnings, and a smaller cache of the log. "Settings" in
-     * docs/reference.md lists the values. Call this after your own settings.
+     * election timeouts, faster retries, fewer repeated warnings, and a smaller cache of the log. "Recommended
+     * settings" in docs/internals/ratis.md lists the values. Call this after your own settings.
      *
      * <p>The keys apply to all groups of the server, and suit any state machine, because none of them changes when
      * Ratis takes a snapshot or purges a log. A file group takes its own snapshots and purges its own log.
@@ -153,8 +153,8 @@ public interface FileReplicationConfigKeys {
         String PREFIX = FileReplicationConfigKeys.PREFIX + ".pull";
 
         /**
-         * The maximum number of workers that fetch large files (over 1 MiB). Small files have the same limit. The pool
-         * has one extra worker, so that neither kind can block the other.
+         * The maximum number of workers that fetch large files (over 1 MiB). Small files have the same limit. Both
+         * share a pool with one extra worker, so that neither can block the other.
          */
         String WORKERS_KEY = PREFIX + ".workers";
 

@@ -106,6 +106,20 @@ public record GroupSettings(
      * <p>The plugin transfers the leadership of such a group only if the leader's manifest has stopped, so transfer it
      * yourself before a planned stop. The metrics {@code snapshot_index}, {@code snapshot_installed_index} and
      * {@code snapshot_failures} do not cover the snapshots that the application writes.
+     *
+     * <p><b>On a running cluster,</b> your old state machine would mistake the plugin's log entries for your own. The
+     * plugin therefore writes its first entry only after every member has confirmed that it has a manifest.
+     *
+     * <ol>
+     *   <li>Add the calls to your state machine. Existing snapshots need no conversion.
+     *   <li>Restart one member after another with the new build, and do not enable TLS in the same rollout. Upgraded
+     *       members send the others stale reads, which your old state machine may reject.
+     *   <li>Do not wait for readiness between the restarts. Puts fail and {@code fullyCaughtUp()} is false until the
+     *       last member has started.
+     * </ol>
+     *
+     * <p>After that, no member can return to the old build. If a member is down for a long time, remove it from your
+     * group, or see {@link ReplicatedGroup#forceFirstEntry}.
      */
     public GroupSettings withManifest(Manifest own) {
         return new GroupSettings(
