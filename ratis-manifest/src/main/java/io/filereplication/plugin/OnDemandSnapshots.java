@@ -21,6 +21,28 @@ import org.apache.ratis.util.function.CheckedSupplier;
  * close()                                        snapshots.close();
  * }</pre>
  *
+ * <p>To set up this mode:
+ *
+ * <ol>
+ *   <li>Set {@code raft.server.log.appender.install.snapshot.enabled} to {@code false}, so that the plugin does not
+ *       wrap your state machine.
+ *   <li>Build the plugin with {@link FileReplicationPlugin.Builder#shipSnapshots}. You need {@code plugin.registry}
+ *       only if you also have a file group.
+ *   <li>Implement {@link Checkpoints}. Its method {@code write} copies the state into a directory while Ratis continues
+ *       to apply the log. {@code install} durably replaces the state with such a copy.
+ *   <li>Make the four calls above. The plugin cannot check the call in {@code takeSnapshot}. If you omit it, Ratis
+ *       purges the log during a download, and a member with a long download never catches up.
+ *   <li>Change to {@code PAUSED} in {@code pause()}, and back to {@code RUNNING} in {@code reinitialize()}. Ratis calls
+ *       both after {@code install}.
+ * </ol>
+ *
+ * <p><b>The disk of the Raft directory</b> needs free space for one checkpoint, on both the sender and the receiver.
+ * Put the database on the same file system, so that files are linked and moved instead of copied.
+ *
+ * <p><b>Only members in this mode exchange checkpoints.</b> During a rolling upgrade, an upgraded member that needs a
+ * snapshot waits for a second upgraded member. The others still use your old transfer, so keep its serving side until a
+ * later release.
+ *
  * <p>When this member needs a snapshot, the plugin holds the leader's notification back, orders a checkpoint from
  * another member, and downloads it. {@link FileReplicationPlugin#snapshotDownload} has the progress.
  *
