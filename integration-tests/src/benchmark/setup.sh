@@ -4,4 +4,4 @@ set -euo pipefail
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -qq
 # The benchmark starts its own nginx and does not use the package's service.
-apt-get install -y -qq --no-install-recommends rsync rclone nginx-light curl openssl iperf3 iproute2 syncthing
+apt-get install -y -qq --no-install-recommends rsync rclone nginx-light curl openssl iperf3 iproute2 gcc libc6-dev syncthing

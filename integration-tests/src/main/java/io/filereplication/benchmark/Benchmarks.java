@@ -1,5 +1,6 @@
 package io.filereplication.benchmark;
 
+import io.filereplication.benchmark.IngestSettings.Network;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -69,8 +70,8 @@ public final class Benchmarks {
             case "tls" -> new TlsBenchmark(workspace, report, quick).run();
             case "sync" -> new SyncBenchmark(workspace, report, quick).run();
             case "small-files" -> new SmallFilesBenchmark(workspace, report, quick).run();
-            case "ingest" -> IngestBenchmark.run(workspace, report, IngestSettings.onLoopback(quick));
-            case "ingest-links" -> IngestBenchmark.run(workspace, report, IngestSettings.behindLinks(quick));
+            case "ingest" -> IngestBenchmark.run(workspace, report, List.of(Network.LOOPBACK), quick);
+            case "ingest-links" -> IngestBenchmark.run(workspace, report, List.of(Network.NEAR, Network.FAR), quick);
             case "latency" -> new LatencyBenchmark(workspace, report, quick).run();
             case "views" -> new ViewsBenchmark(workspace, report, quick).run();
             case "links" -> new LinksBenchmark(workspace, report, LinksSettings.fromProperties(quick)).run();

@@ -2,10 +2,13 @@ package io.filereplication.benchmark;
 
 import io.filereplication.benchmark.IngestGroup.Kind;
 import io.filereplication.benchmark.IngestGroup.Load;
+import io.filereplication.benchmark.IngestGroup.Origin;
 import io.filereplication.benchmark.IngestGroup.Turn;
+import io.filereplication.benchmark.IngestSettings.Network;
 import io.filereplication.benchmark.IngestSettings.Row;
 import io.filereplication.benchmark.IngestSettings.Side;
 import io.filereplication.time.Deadline;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -13,11 +16,13 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.TimeoutException;
 import java.util.function.ToDoubleFunction;
 
 /**
  * The benchmarks {@code ingest} and {@code ingest-links}: steady writing through the API of an embedded server, against
- * {@link RatisChain} and a released build. All groups of one size run together, and take short turns.
+ * {@link RatisChain} and a released build. All groups of one size and network run together, and take short turns.
  */
 final class IngestBenchmark {
     /** A larger burst would let much of a small file pass the link in no time. */
@@ -26,17 +31,19 @@ final class IngestBenchmark {
     private static final Duration SHORT_TURN = Duration.ofSeconds(1);
     private static final int MAX_PACKET_TRIAL_BYTES = 8 << 20;
     private static final List<Load> WARM_UP_LOADS = List.of(
-            new Load(256 << 10, 8, false),
-            new Load(4 << 10, 1, false),
-            new Load(4 << 20, 1, false),
-            new Load(1 << 20, 1, true),
-            new Load(256 << 10, 1, false));
+            new Load(256 << 10, 8),
+            new Load(4 << 10, 1),
+            new Load(4 << 20, 1),
+            new Load(1 << 20, 1, Origin.ALL),
+            new Load(256 << 10, 1));
 
     private final Workspace workspace;
     private final Report report;
     private final IngestSettings settings;
     private final int voters;
-    /** {@link Side#FILE} and {@link Side#STREAM} share a group. */
+    /**
+     * {@link Side#FILE} and {@link Side#STREAM} share a group. A side that has failed is missing until the next row.
+     */
     private final Map<Side, IngestGroup> groups = new EnumMap<>(Side.class);
 
     private final List<Side> order;
@@ -45,7 +52,7 @@ final class IngestBenchmark {
 
     /** One turn of each side. */
     private record Round(Map<Side, Turn> turns) {
-        /** NaN if the side is not selected. */
+        /** NaN if the side is not selected, or has failed. */
         double figure(Side side, ToDoubleFunction<Turn> figure) {
             Turn turn = turns.get(side);
             return turn == null ? Double.NaN : figure.applyAsDouble(turn);
@@ -64,39 +71,52 @@ final class IngestBenchmark {
         order = new ArrayList<>(settings.sides());
     }
 
-    static void run(Workspace workspace, Report report, IngestSettings settings) throws Exception {
-        if (settings.hasLinks()) {
+    static void run(Workspace workspace, Report report, List<Network> networks, boolean quick) throws Exception {
+        IngestSettings common = IngestSettings.fromProperties(networks.get(0), quick);
+        if (common.hasLinks()) {
             if (!ShapedNetwork.isAvailable(workspace)) {
                 return;
             }
             report.add(Result.once("link_mbit", "Mbit/s", "", IngestSettings.LINK_MBIT));
+            report.add(Result.once("far_round_trip_ms", "ms", "", IngestSettings.FAR_ROUND_TRIP_MILLIS));
         }
-        report.describe("Each group warms up for " + settings.warmUp().toSeconds() + " s, and a turn starts puts for "
-                + settings.turn().toSeconds() + " s");
-        for (int voters : settings.voters()) {
-            new IngestBenchmark(workspace, report, settings, voters).compareSides();
+        report.describe("ingest.warmup is " + common.warmUp().toSeconds() + " s, and ingest.seconds is "
+                + common.turn().toSeconds() + " s");
+        for (Network network : networks) {
+            IngestSettings settings = IngestSettings.fromProperties(network, quick);
+            boolean hasRows =
+                    !settings.rows().isEmpty() || !settings.faultRows().isEmpty();
+            if (hasRows && (network != Network.FAR || Alternatives.isInstalled("gcc"))) {
+                for (int voters : settings.voters()) {
+                    new IngestBenchmark(workspace, report, settings, voters).compareSides();
+                }
+            }
         }
     }
 
     private void compareSides() throws Exception {
-        startGroups();
-        for (IngestGroup group : distinctGroups()) {
-            warmUp(group);
-        }
         for (Row row : settings.rows()) {
+            startMissingGroups();
             measure(row);
         }
         if (!idleCores.isEmpty()) {
-            report.add(Result.of(settings.resultName(voters, "idle_groups_cpu"), "cores", "", idleCores));
+            String name = settings.network() == Network.FAR ? "far_idle_groups_cpu" : "idle_groups_cpu";
+            report.add(Result.of(settings.resultName(voters, name), "cores", "", idleCores));
         }
-        new IngestFaults(report, settings, voters, groups).run();
+        if (!settings.faultRows().isEmpty()) {
+            startMissingGroups();
+            new IngestFaults(report, settings, voters, groups).run();
+        }
         for (IngestGroup group : distinctGroups()) {
             group.killAll();
         }
     }
 
-    private void startGroups() throws Exception {
-        for (Side side : settings.sides()) {
+    private void startMissingGroups() throws Exception {
+        List<Side> missing = settings.sides().stream()
+                .filter(side -> !groups.containsKey(side))
+                .toList();
+        for (Side side : missing) {
             IngestGroup group = switch (side) {
                 case FILE, STREAM -> groups.containsKey(Side.FILE) ? group(Side.FILE) : start(Kind.PLUGIN);
                 case RELEASED -> Workspace.withJar(Workspace.releasedJar().orElseThrow(), () -> start(Kind.PLUGIN));
@@ -104,6 +124,11 @@ final class IngestBenchmark {
             };
             group.awaitReady();
             groups.put(side, group);
+        }
+        for (Side side : missing) {
+            if (side != Side.STREAM || !missing.contains(Side.FILE)) {
+                warmUp(side);
+            }
         }
     }
 
@@ -115,8 +140,13 @@ final class IngestBenchmark {
 
     private ShapedNetwork newNetwork() throws Exception {
         ShapedNetwork network = new ShapedNetwork(workspace, BURST_KIB);
-        for (int i = 0; i < voters; i++) {
-            network.addHost(IngestSettings.LINK_MBIT);
+        if (settings.network() == Network.FAR) {
+            network.addDistantHosts(
+                    voters, IngestSettings.LINK_MBIT, Duration.ofMillis(IngestSettings.FAR_ROUND_TRIP_MILLIS));
+        } else {
+            for (int i = 0; i < voters; i++) {
+                network.addHost(IngestSettings.LINK_MBIT);
+            }
         }
         return network;
     }
@@ -129,15 +159,36 @@ final class IngestBenchmark {
         return groups.values().stream().distinct().toList();
     }
 
-    /** Gives each group the same loads for the same time. */
-    private void warmUp(IngestGroup group) throws Exception {
-        if (group.equals(groups.get(Side.RATIS))) {
-            group.setPacketKib(settings.packetsKib().get(0));
+    /** Returns no turn if the side fails or has failed. Its servers are then killed, because they may still be busy. */
+    private Optional<Turn> write(Side side, Load load, Duration duration, boolean isStream) throws Exception {
+        IngestGroup group = groups.get(side);
+        if (group == null) {
+            return Optional.empty();
         }
+        try {
+            return Optional.of(group.write(load, duration, isStream));
+        } catch (IOException | TimeoutException e) {
+            report.describe("The side " + BenchmarkProperties.name(side) + " failed or timed out with " + load);
+            System.err.println(e);
+            group.killAll();
+            groups.values().removeIf(group::equals);
+            return Optional.empty();
+        }
+    }
+
+    private void setPacketKib(int kib) throws IOException {
+        if (groups.containsKey(Side.RATIS)) {
+            group(Side.RATIS).setPacketKib(kib);
+        }
+    }
+
+    /** Gives each group the same loads for the same time. */
+    private void warmUp(Side side) throws Exception {
+        setPacketKib(settings.packetsKib().get(0));
         Deadline deadline = new Deadline(System::nanoTime, settings.warmUp());
-        for (int i = 0; !deadline.isOver(); i++) {
+        for (int i = 0; !deadline.isOver() && groups.containsKey(side); i++) {
             boolean isStream = groups.containsKey(Side.STREAM) && i % 2 == 1;
-            Turn unused = group.write(WARM_UP_LOADS.get(i % WARM_UP_LOADS.size()), SHORT_TURN, isStream);
+            var unused = write(side, WARM_UP_LOADS.get(i % WARM_UP_LOADS.size()), SHORT_TURN, isStream);
         }
     }
 
@@ -154,12 +205,13 @@ final class IngestBenchmark {
         if (candidates.size() == 1) {
             return fastest;
         }
-        Load trial =
-                new Load(Math.min(load.fileBytes(), MAX_PACKET_TRIAL_BYTES), load.writers(), load.isOnAllMembers());
+        Load trial = new Load(Math.min(load.fileBytes(), MAX_PACKET_TRIAL_BYTES), load.writers(), load.origin());
         double bestRate = 0;
         for (int kib : candidates) {
-            group(Side.RATIS).setPacketKib(kib);
-            double rate = group(Side.RATIS).write(trial, SHORT_TURN, false).mbPerSecond();
+            setPacketKib(kib);
+            double rate = write(Side.RATIS, trial, SHORT_TURN, false)
+                    .map(Turn::mbPerSecond)
+                    .orElse(0.0);
             if (rate > bestRate) {
                 bestRate = rate;
                 fastest = kib;
@@ -172,34 +224,41 @@ final class IngestBenchmark {
         String name = settings.resultName(voters, row.name());
         if (groups.containsKey(Side.RATIS)) {
             int packetKib = fastestPacketKib(row.load());
-            group(Side.RATIS).setPacketKib(packetKib);
+            setPacketKib(packetKib);
             report.add(Result.once(name + "_ratis_packet", "KiB", "", packetKib));
         }
-        Runs<Round> rounds = Runs.of(settings.rounds(), settings.rounds(), () -> round(row.load()));
+        Runs<Round> rounds = Runs.of(settings.rounds(), settings.rounds(), () -> round(row));
         String ratisGoal = settings.hasLinks() ? ">= 1" : "";
         report.addMeasured(name + "_vs_ratis", "", ratisGoal, rounds, round -> round.speedRatio(Side.FILE, Side.RATIS));
         report.addMeasured(
                 name + "_vs_released", "", ">= 0.9", rounds, round -> round.speedRatio(Side.FILE, Side.RELEASED));
         report.addMeasured(name + "_stream_vs_file", "", rounds, round -> round.speedRatio(Side.STREAM, Side.FILE));
         for (Side side : settings.sides()) {
+            String prefix = name + "_" + BenchmarkProperties.name(side) + "_";
+            if (!groups.containsKey(side)) {
+                report.add(Result.once(prefix + "failed", "turns", "", 1));
+            }
             for (Figure figure : figures(row.load())) {
-                String result = name + "_" + BenchmarkProperties.name(side) + "_" + figure.name();
+                String result = prefix + figure.name();
                 report.addMeasured(result, figure.unit(), rounds, round -> round.figure(side, figure.value()));
             }
         }
     }
 
     /** Every second round has the opposite order. */
-    private Round round(Load load) throws Exception {
+    private Round round(Row row) throws Exception {
         Collections.reverse(order);
         Map<Side, Turn> turns = new EnumMap<>(Side.class);
         for (Side side : order) {
-            IngestGroup group = group(side);
+            IngestGroup group = groups.get(side);
+            if (group == null) {
+                continue;
+            }
             long idleBefore = cpuNanosExcept(group);
             long startNanos = System.nanoTime();
-            turns.put(side, group.write(load, settings.turn(), side == Side.STREAM));
+            write(side, row.load(), settings.turn(row), side == Side.STREAM).ifPresent(turn -> turns.put(side, turn));
             idleCores.add((double) (cpuNanosExcept(group) - idleBefore) / (System.nanoTime() - startNanos));
-            if (!settings.hasLinks()) {
+            if (!settings.hasLinks() && turns.containsKey(side)) {
                 group.deleteFiles(); // only the turns on loopback write enough to fill a disk
             }
         }
@@ -220,12 +279,16 @@ final class IngestBenchmark {
         List<Figure> figures = new ArrayList<>();
         if (settings.hasLinks()) {
             // If all members write, each receives only the files of the others.
-            double receivedShare = load.isOnAllMembers() ? (voters - 1.0) / voters : 1;
+            double receivedShare = load.origin() == Origin.ALL ? (voters - 1.0) / voters : 1;
             double secondsPerMb = receivedShare * ShapedNetwork.secondsFor(1_000_000, IngestSettings.LINK_MBIT);
             figures.add(new Figure("share", "links", turn -> turn.mbPerSecond() * secondsPerMb));
-            if (!load.isOnAllMembers()) {
+            if (load.origin() != Origin.ALL) {
                 figures.add(new Figure("copies", "copies", Turn::copies));
             }
+        }
+        if (settings.network() == Network.FAR) {
+            figures.add(new Figure(
+                    "round_trips", "", turn -> turn.latency().medianMillis() / IngestSettings.FAR_ROUND_TRIP_MILLIS));
         }
         figures.add(new Figure("rate", "MB/s", Turn::mbPerSecond));
         figures.add(new Figure("p50_ms", "ms", turn -> turn.latency().medianMillis()));

@@ -30,13 +30,24 @@ final class IngestGroup {
         RATIS
     }
 
-    /** Each of the {@code writers} threads puts one file after another, on server 0 or on all members. */
-    record Load(int fileBytes, int writers, boolean isOnAllMembers) {}
+    /** The members on which the writers run. */
+    enum Origin {
+        LEADER,
+        FOLLOWER,
+        ALL
+    }
+
+    /** Each of the {@code writers} threads of an origin puts one file after another. */
+    record Load(int fileBytes, int writers, Origin origin) {
+        Load(int fileBytes, int writers) {
+            this(fileBytes, writers, Origin.LEADER);
+        }
+    }
 
     /**
      * The figures of one turn.
      *
-     * @param copies the bytes that server 0 sent over its link, for each byte that was put; NaN on loopback
+     * @param copies the bytes that the first origin sent over its link, for each byte that was put; NaN on loopback
      * @param directBytes the peak of each server
      */
     record Turn(double mbPerSecond, Latency latency, double copies, double cpuSecondsPerGb, List<Long> directBytes) {}
@@ -99,10 +110,14 @@ final class IngestGroup {
 
         private Writing(Load load, int maxFiles, boolean isStream) throws IOException {
             this.load = load;
-            origins = load.isOnAllMembers() ? List.copyOf(servers) : List.of(servers.get(0));
+            origins = switch (load.origin()) {
+                case LEADER -> List.of(servers.get(0));
+                case FOLLOWER -> List.of(servers.get(1));
+                case ALL -> List.copyOf(servers);
+            };
             send(origins, "prepare " + load.writers() + " " + load.fileBytes());
             cpuBefore = cpuNanos();
-            sentBefore = sentBytes();
+            sentBefore = sentBytes(origins.get(0));
             startNanos = System.nanoTime();
             for (int origin = 0; origin < origins.size(); origin++) {
                 origins.get(origin).send("start " + prefix(origin) + " " + maxFiles + " " + isStream);
@@ -158,7 +173,7 @@ final class IngestGroup {
             return new Turn(
                     bytes / 1e6 / seconds,
                     latency,
-                    (sentBytes() - sentBefore) / bytes,
+                    (sentBytes(origins.get(0)) - sentBefore) / bytes,
                     (cpuNanos() - cpuBefore) / bytes,
                     ofEach("direct"));
         }
@@ -208,8 +223,10 @@ final class IngestGroup {
         return ofEach("cpu").stream().mapToLong(Long::longValue).sum();
     }
 
-    private double sentBytes() throws IOException {
-        return hosts instanceof ShapedNetwork network ? (double) network.sentBytes(0) : Double.NaN;
+    private double sentBytes(ChildProcess server) throws IOException {
+        return hosts instanceof ShapedNetwork network
+                ? (double) network.sentBytes(servers.indexOf(server))
+                : Double.NaN;
     }
 
     private static void send(List<ChildProcess> receivers, String request) throws IOException {

@@ -1,5 +1,6 @@
 package io.filereplication.benchmark;
 
+import io.filereplication.time.Deadline;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -7,11 +8,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Hosts on one switch, each in its own network namespace behind a link that {@code tc tbf} limits in both directions.
- * The hosts have no route to anything else. Needs root and Linux.
+ * For a delay, the program {@code wire.c} replaces the switch, because not every kernel has {@code netem}. The hosts
+ * have no route to anything else. Needs root and Linux.
  *
  * <p>The namespaces have no names. Each is held by a process that ends with its standard input, so the kernel removes
  * the namespaces and their links even if the benchmark is killed. Not thread-safe.
@@ -22,6 +26,7 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
 
     private static final List<String> TOOLS = List.of("ip", "tc", "unshare", "nsenter", "setpriv");
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final String WIRE_SOURCE = "src/test/c/wire.c";
     private static final int RECEIVED_COLUMN = 0;
     private static final int SENT_COLUMN = 8;
 
@@ -29,6 +34,7 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
     private final int burstKib;
     private final Process networkSwitch;
     private final List<Process> hosts = new ArrayList<>();
+    private @Nullable Process wire;
 
     /** Creates a switch without hosts. An idle link lets {@code burstKib} pass without delay. */
     ShapedNetwork(Workspace workspace, int burstKib) throws IOException, InterruptedException {
@@ -77,13 +83,48 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
         hosts.add(host);
         run(networkSwitch, "ip link add port" + number + " type veth peer name eth0 netns " + host.pid());
         run(networkSwitch, "ip link set port" + number + " master switch0 up");
-        run(host, "ip address add " + address(number) + "/24 dev eth0");
-        run(host, "ip link set eth0 up");
-        run(host, "ip link set lo up");
+        bringUp(number);
         limit(number, mbit);
     }
 
-    /** Sets the rate of a host's link. */
+    /** Adds all hosts of the network, each behind a link of this rate and far from the others. Needs gcc. */
+    void addDistantHosts(int count, int mbit, Duration roundTrip) throws IOException, InterruptedException {
+        startWire(count, mbit, roundTrip);
+        for (int number = 0; number < count; number++) {
+            Process host = newNamespace(workspace);
+            hosts.add(host);
+            run(networkSwitch, "ip link set w" + (number + 1) + " netns " + host.pid() + " name eth0");
+            run(host, "ip link set eth0 txqueuelen 10000 gso_max_size 16384");
+            bringUp(number);
+            // With a delay, the results depend on the congestion control. Most distributions use this one.
+            run(host, "ip route change 10.77.0.0/24 dev eth0 congctl cubic");
+        }
+    }
+
+    /** Returns when the wire has created its devices, which are numbered from w1. */
+    private void startWire(int count, int mbit, Duration roundTrip) throws IOException, InterruptedException {
+        String program = workspace.onDisk("wire").resolve("wire").toString();
+        String unused = workspace.run(List.of("gcc", "-O2", "-o", program, WIRE_SOURCE), null, TIMEOUT);
+        List<String> command = new ArrayList<>(enter(networkSwitch));
+        command.addAll(List.of("nice", "-n", "-15", program)); // busy servers must not add to the delay
+        Stream.of(count, mbit, roundTrip.toMillis(), 0).map(String::valueOf).forEach(command::add);
+        wire = workspace.start(new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT));
+        Deadline deadline = new Deadline(System::nanoTime, TIMEOUT);
+        while (!Files.readString(devices(networkSwitch)).contains(" w" + count + ":")) {
+            if (wire.waitFor(10, TimeUnit.MILLISECONDS) || deadline.isOver()) {
+                throw new IOException(WIRE_SOURCE + " has not created its devices. It needs /dev/net/tun");
+            }
+        }
+    }
+
+    private void bringUp(int number) throws IOException, InterruptedException {
+        Process host = hosts.get(number);
+        run(host, "ip address add " + address(number) + "/24 dev eth0");
+        run(host, "ip link set eth0 up");
+        run(host, "ip link set lo up");
+    }
+
+    /** Sets the rate of a link from {@link #addHost}. */
     void limit(int number, double mbit) throws IOException, InterruptedException {
         String bucket = " root tbf rate " + Math.round(mbit * 1_000) + "kbit burst " + burstKib + "k latency 20ms";
         run(networkSwitch, "tc qdisc replace dev port" + number + bucket);
@@ -127,8 +168,12 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
         return counter(number, RECEIVED_COLUMN);
     }
 
+    private static Path devices(Process holder) {
+        return Path.of("/proc", Long.toString(holder.pid()), "net", "dev");
+    }
+
     private long counter(int number, int column) throws IOException {
-        Path counters = Path.of("/proc", Long.toString(hosts.get(number).pid()), "net", "dev");
+        Path counters = devices(hosts.get(number));
         for (String line : Files.readAllLines(counters)) {
             String[] parts = line.split(":", -1);
             if (parts[0].trim().equals("eth0")) {
@@ -140,6 +185,9 @@ final class ShapedNetwork implements Hosts, AutoCloseable {
 
     @Override
     public void close() throws InterruptedException {
+        if (wire != null) {
+            workspace.end(wire);
+        }
         for (Process host : hosts) {
             workspace.end(host);
         }

@@ -58,11 +58,11 @@ class SizingIT {
         try (Workspace workspace = Workspace.create(directory)) {
             IngestGroup group = new IngestGroup(workspace, IngestGroup.Kind.PLUGIN, options, Hosts.LOOPBACK, 3);
             group.awaitReady();
-            assertWithin(allowedBytes, group.write(new Load(20 * MIB, WRITERS, false), WRITERS, false));
-            assertWithin(allowedBytes, group.write(new Load(3 * MIB, WRITERS, false), WRITERS, true));
+            assertWithin(allowedBytes, group.write(new Load(20 * MIB, WRITERS), WRITERS, false));
+            assertWithin(allowedBytes, group.write(new Load(3 * MIB, WRITERS), WRITERS, true));
             long descriptors = group.descriptors();
 
-            assertWithin(allowedBytes, group.write(new Load(20_000, WRITERS, false), SMALL_FILES, true));
+            assertWithin(allowedBytes, group.write(new Load(20_000, WRITERS), SMALL_FILES, true));
 
             assertThat(group.descriptors())
                     .isLessThan(descriptors + SMALL_FILES / 2)
