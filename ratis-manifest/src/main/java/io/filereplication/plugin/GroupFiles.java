@@ -122,7 +122,7 @@ final class GroupFiles {
 
         // Each part uses those above it, and the context closes them in the opposite order.
         fetcher = context.own(newFetcher());
-        Routes routes = Routes.of(context.self(), members, health, fetcher, context.scheduler());
+        Routes routes = new Routes(context.self(), members, health, fetcher, context.scheduler());
         chain = routes.chain();
         chain.arrange(Map.of(), any -> site.isEmpty()); // the others may still wait for this node in the order of sites
         PullerPeers peers = newPullerPeers(routes);

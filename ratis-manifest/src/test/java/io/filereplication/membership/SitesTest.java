@@ -63,7 +63,7 @@ final class SitesTest {
             this.self = self;
             this.site = site == NO_SITE ? "" : String.valueOf(site);
             reachability = new Reachability(self, this, this::connect, () -> true);
-            chain = Routes.of(self, () -> voters, new PeerHealth(() -> 0), (peer, file, at, n, end) -> false, () -> 0)
+            chain = new Routes(self, () -> voters, new PeerHealth(() -> 0), (peer, file, at, n, end) -> false, () -> 0)
                     .chain();
             chain.arrange(Map.of(), any -> site == NO_SITE);
         }

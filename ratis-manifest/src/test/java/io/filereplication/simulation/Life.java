@@ -402,7 +402,7 @@ final class Life {
                 watched.watching(
                         world.variant().resolver(new OriginFirstResolver(node.id(), members, health), node), health),
                 members,
-                world.variant().relays(node) ? Routes.of(node.id(), members, health, real, scheduler) : null);
+                world.variant().relays(node) ? new Routes(node.id(), members, health, real, scheduler) : null);
         PullerHost host = new PullerHost(
                 world.variant()
                         .opened(writer.opened().thenRun(() -> world.readers().compares(node))),

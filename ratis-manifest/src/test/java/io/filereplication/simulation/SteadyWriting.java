@@ -1,6 +1,7 @@
 package io.filereplication.simulation;
 
 import io.filereplication.FilePath;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -20,7 +21,11 @@ final class SteadyWriting {
     private static final int SWITCH_PERMILLE = 100;
 
     /** The group and its load. All members vote. */
-    record Load(int voters, int kib, int writers) {}
+    record Load(int voters, int kib, int writers, Duration roundTrip) {
+        Load(int voters, int kib, int writers) {
+            this(voters, kib, writers, Duration.ZERO);
+        }
+    }
 
     /** The {@code member}, counted from 1, fails after {@code healthyPuts} puts, which are not measured. */
     record Failure(RelayFault fault, int member, int healthyPuts) {}
@@ -109,6 +114,7 @@ final class SteadyWriting {
 
     private void start() {
         world.faults().end();
+        world.network().links().delay(load.roundTrip().dividedBy(2));
         world.log().setMembers(new TreeSet<>(world.ids()));
         for (SimulatedNode node : world.nodes()) {
             world.network().links().limit(node.id(), BYTES_PER_SECOND);

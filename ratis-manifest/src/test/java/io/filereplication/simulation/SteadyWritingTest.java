@@ -6,11 +6,13 @@ import io.filereplication.fetch.Chain;
 import io.filereplication.simulation.SteadyWriting.Failure;
 import io.filereplication.simulation.SteadyWriting.Load;
 import io.filereplication.simulation.SteadyWriting.Outcome;
+import java.time.Duration;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -47,6 +49,14 @@ final class SteadyWritingTest {
         Outcome outcome = SteadyWriting.run(1, new Load(voters, kib, writers), 60 + 10 * writers, true, null);
 
         assertThat(outcome.copies()).isBetween(1.0, 1.2);
+    }
+
+    @Test
+    void eightWritersFillMostOfADistantLink() {
+        Outcome outcome = SteadyWriting.run(1, new Load(3, 1024, 8, Duration.ofMillis(100)), 120, true, null);
+
+        assertThat(outcome.copies()).isBetween(1.0, 1.15);
+        assertThat(outcome.linkShare()).isGreaterThan(0.75);
     }
 
     static LongStream seeds() {

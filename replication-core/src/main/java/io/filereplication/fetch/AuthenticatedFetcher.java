@@ -79,7 +79,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         this.health = health;
         this.scheduler = scheduler;
         this.log = NodeLog.of(credentials.self(), credentials.group(), scheduler);
-        this.sessions = new PeerSessions(credentials, transport, config, random, log);
+        this.sessions = new PeerSessions(credentials, transport, config, health, random, log);
         this.name = log + ": fetcher";
         this.failureLog = new PeerFailureLog(log, scheduler);
     }
@@ -214,8 +214,13 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         try {
             ClientSession session = sessions.session(peer, waiting.atMost(peer, config.silenceLimit()));
             ClientSession.Request request = session.request(List.of(WantedRange.of(entry, offset, length)));
+            long sentNanos = waiting.nanoTime();
             try (Exchange exchange = sessions.send(peer, session, request, Lane.of(length, false))) {
-                return discardResponse(peer, exchange, waiting);
+                boolean wasSent = discardResponse(peer, exchange, waiting);
+                if (wasSent && length == 0) {
+                    health.of(peer).onRoundTrip(waiting.nanoTime() - sentNanos);
+                }
+                return wasSent;
             }
         } catch (WireException e) {
             return false;

@@ -4,6 +4,8 @@ import io.filereplication.FileEntry;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
+import io.filereplication.fetch.RoutePlanner.Purpose;
+import io.filereplication.fetch.RoutePlanner.Wanted;
 import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.Comparator;
@@ -35,8 +37,6 @@ import java.util.stream.LongStream;
  * <p>Thread-safe. Has no I/O and no threads.
  */
 public final class Chain {
-    private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
-    private static final long SECOND = Duration.ofSeconds(1).toNanos();
     /**
      * How long this node waits for a relay to start receiving a file. The members learn of a file at slightly different
      * times.
@@ -53,14 +53,14 @@ public final class Chain {
      * For this long after a batch, small files of the same origin also use the chain, because the files of a batch are
      * registered a few at a time.
      */
-    private static final long BATCH_WINDOW_NANOS = 2 * SECOND;
+    private static final long BATCH_WINDOW_NANOS = Duration.ofSeconds(2).toNanos();
     /** Files up to this size do not count towards a batch, because the CPU limits their transfer, not the network. */
     static final long TINY_BYTES = 8 << 10;
     /**
      * Small files are collected in one fetch until they have this many bytes. A larger fetch would take longer over
      * each hop.
      */
-    public static final long BATCH_BYTES = 2 * CHUNK;
+    public static final long BATCH_BYTES = 2L * PrefixDigests.CHUNK_BYTES;
     /** A writer combines puts up to this size, so that two such batches fit into one fetch. */
     public static final long COMBINED_BYTES = BATCH_BYTES / 2;
     /**
@@ -68,11 +68,6 @@ public final class Chain {
      * copy to each member is faster than relaying.
      */
     private static final long DIRECT_BYTES = 128 << 10;
-
-    /** How long a slow relay is skipped the first time. The time doubles whenever the relay is found slow again. */
-    private static final long FIRST_PAUSE = 4 * SECOND;
-    /** The longest time for which a relay stays marked as slow, or as not receiving files. */
-    private static final long MAX_PENALTY_NANOS = 64 * SECOND;
 
     private final NodeId self;
     private final Membership membership;
@@ -90,7 +85,7 @@ public final class Chain {
         this.ticker = ticker;
     }
 
-    /** The measurements of one peer. All transfers share them, because they share the peer's network link. */
+    /** The recent traffic of one peer, as a relay and as an origin. */
     private final class Link {
         /** When the peer last sent bytes of a relayed file. */
         long sentNanos = ticker.nanoTime();
@@ -109,10 +104,6 @@ public final class Chain {
         long countedBytes;
 
         long countUntil;
-
-        long slowUntil = sentNanos;
-        /** How long the peer was last skipped for being slow, in nanoseconds; 0 if never. */
-        long skipNanos;
 
         long absentUntil = sentNanos;
     }
@@ -137,21 +128,30 @@ public final class Chain {
     }
 
     /** Records that a batch of small files of {@code origin} is on its way along the chain. */
-    public synchronized void relaysBatch(NodeId origin) {
+    synchronized void relaysBatch(NodeId origin) {
         Link link = links.of(origin);
         link.hadBatch = true;
         link.batchUntil = ticker.nanoTime() + BATCH_WINDOW_NANOS;
     }
 
     /**
-     * Records that this node pulls a file that was just registered. The small files of one origin are a batch when they
-     * were queued quickly after each other. The time of queueing is used, because on a slow link the pulls themselves
-     * start seconds apart.
+     * Records that this node pulls a file. The small files of one origin are a batch if a hold request has queued them,
+     * or if their entries were queued quickly after each other. The time of queueing is used, because on a slow link
+     * the pulls themselves start seconds apart.
      */
-    public synchronized void pulls(FileEntry entry, long queuedNanos) {
-        if (isRelayed(entry.sizeBytes()) || entry.sizeBytes() <= TINY_BYTES) {
+    synchronized void countTowardsBatch(Wanted file) {
+        FileEntry entry = file.entry();
+        if (isRelayed(entry.sizeBytes())) {
             return;
         }
+        if (file.purpose() == Purpose.QUEUED_HOLD) {
+            relaysBatch(entry.originNodeId());
+        } else if (file.purpose() == Purpose.NEW_ENTRY && entry.sizeBytes() > TINY_BYTES) {
+            countEntry(entry, file.queuedNanos());
+        }
+    }
+
+    private void countEntry(FileEntry entry, long queuedNanos) {
         Link link = links.of(entry.originNodeId());
         if (link.countedBytes == 0 || queuedNanos - link.countUntil >= 0) {
             link.countUntil = queuedNanos + BATCH_WINDOW_NANOS;
@@ -164,10 +164,10 @@ public final class Chain {
     }
 
     /**
-     * Returns true if a new file comes along the chain. Pass all files of a job to {@link #pulls} first, so that they
-     * take the same way.
+     * Returns true if a new file comes along the chain. Pass all files of a job to {@link #countTowardsBatch} first, so
+     * that they take the same way.
      */
-    public synchronized boolean isRelayed(FileEntry entry, long queuedNanos) {
+    synchronized boolean isRelayed(FileEntry entry, long queuedNanos) {
         Link link = links.of(entry.originNodeId());
         return isRelayed(entry.sizeBytes()) || (link.hadBatch && queuedNanos - link.batchUntil < 0);
     }
@@ -214,7 +214,8 @@ public final class Chain {
         Comparator<NodeId> chain = orderFrom(origin);
         return membership.members().stream()
                 .filter(peer -> !peer.equals(origin) && chain.compare(peer, self) < 0 && mayRelay.test(peer))
-                .filter(peer -> health.isWellFor(peer, entry.path()) && !isFuture(links.of(peer).slowUntil))
+                .filter(peer ->
+                        health.isWellFor(peer, entry.path()) && !health.of(peer).isPaused())
                 .sorted(chain.reversed())
                 .toList();
     }
@@ -239,10 +240,10 @@ public final class Chain {
     }
 
     /** Records that {@code relay} lacked a file after its {@link #grace}. */
-    public synchronized void didNotBegin(NodeId relay) {
+    synchronized void didNotBegin(NodeId relay) {
         Link link = links.of(relay);
         if (!isFuture(link.absentUntil)) {
-            link.absentUntil = ticker.nanoTime() + MAX_PENALTY_NANOS;
+            link.absentUntil = ticker.nanoTime() + PeerRecord.MAX_PAUSE;
         }
     }
 
@@ -273,14 +274,5 @@ public final class Chain {
     /** The time at which {@code source} last sent bytes of a relayed file. */
     synchronized long sentNanos(NodeId source) {
         return links.of(source).sentNanos;
-    }
-
-    /** Leaves a slow relay out of the chain for a while. Returns the time at which that ends. */
-    synchronized long passOver(NodeId relay) {
-        Link link = links.of(relay);
-        boolean isSlowAgain = link.skipNanos > 0 && isFuture(link.slowUntil + MAX_PENALTY_NANOS);
-        link.skipNanos = isSlowAgain ? Math.min(2 * link.skipNanos, MAX_PENALTY_NANOS) : FIRST_PAUSE;
-        link.slowUntil = ticker.nanoTime() + link.skipNanos;
-        return link.slowUntil;
     }
 }

@@ -2,7 +2,6 @@ package io.filereplication.fetch;
 
 import io.filereplication.NodeId;
 import io.filereplication.disk.Arrival;
-import io.filereplication.fetch.Stripes.Absence;
 import io.filereplication.time.BandwidthLimits;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Protocol;
@@ -224,7 +223,7 @@ final class FetchRun {
             } else if (!file.continues(acknowledged.prefix())) {
                 // Either this peer or an earlier one has wrong bytes. The file's digest in the manifest decides at the
                 // end.
-                leaveOut(stripes, head.peer, Absence.FINAL);
+                leaveOut(stripes, head.peer);
             }
         } else if (message instanceof ResponseMessage.Rejected rejected) {
             head.step.files().get(rejected.item()).failed(failure(head, rejected));
@@ -401,6 +400,7 @@ final class FetchRun {
                 exchange.retain();
                 if (request.hasArrived()) {
                     stripes.arrived(request.peer, request.step.bytes(), now);
+                    health.of(request.peer).onInTime();
                 }
             }
         }
@@ -465,7 +465,8 @@ final class FetchRun {
         if (e.kind() != WireException.Kind.SESSION_REJECTED || ++request.rejectedSessions > MAX_REJECTED_SESSIONS) {
             fail(request.peer, FetchFailures.broken(request.peer, e));
         } else if (stripes != null) {
-            leaveOut(stripes, request.peer, Absence.BRIEF);
+            leaveOut(stripes, request.peer);
+            stripes.retryAfterPause(request.peer, health.of(request.peer), PeerRecord.BRIEF);
         } else {
             request.close(); // the next poll sends it again
         }
@@ -496,11 +497,17 @@ final class FetchRun {
         }
         waiting.check();
         onLeftOut.accept(peer, reason);
-        leaveOut(stripes, peer, Absence.after(reason));
+        leaveOut(stripes, peer);
+        if (reason instanceof SilentPeerException) {
+            // The peer may only be overloaded. It is retried rarely, because each try of a hung peer delays the file.
+            stripes.retryAfterPause(peer, health.of(peer), PeerRecord.SLOW);
+        } else if (reason.kind() == FetchException.Kind.BUSY) {
+            stripes.retryAfterPause(peer, health.of(peer), PeerRecord.BRIEF);
+        }
     }
 
-    private void leaveOut(Stripes stripes, NodeId peer, Absence absence) {
-        stripes.leaveOut(peer, absence, waiting.nanoTime());
+    private void leaveOut(Stripes stripes, NodeId peer) {
+        stripes.leaveOut(peer);
         withdraw(request -> request.peer.equals(peer));
     }
 

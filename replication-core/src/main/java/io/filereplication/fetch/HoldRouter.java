@@ -26,12 +26,12 @@ import org.jspecify.annotations.Nullable;
  *       only delay the put, so the next fetches are direct. No fixed rate would fit both old and new processors.
  * </ul>
  *
- * <p>A late relay is avoided for a number of fetches instead of a time. Otherwise it would delay every put of a writer
- * that rarely writes.
+ * <p>Distance is no sign of a full link or of a slow relay. Rates therefore exclude the round trip to the origin, and
+ * each limit for a relayed fetch is extended by some round trips.
  *
- * <p>Thread-safe. Has no I/O and no threads. Calls the chain under its own lock.
+ * <p>Thread-safe. Calls the chain under its own lock.
  */
-public final class HoldRouter {
+final class HoldRouter {
     /** A fetch is never overdue before this time, so that a short pause of a relay costs no second copy. */
     private static final long MIN_TIMEOUT_NANOS = Duration.ofMillis(200).toNanos();
     /** A fetch is overdue at the latest this long after a healthy relay would have sent the files. */
@@ -41,10 +41,11 @@ public final class HoldRouter {
      */
     private static final long SLOW_FETCH_NANOS = Duration.ofSeconds(1).toNanos();
 
-    /** The factor by which the penalty of a late relay, and the interval between two measured direct fetches, grow. */
-    private static final int GROWTH = 4;
-
-    private static final int MAX_PENALTY = 128;
+    /**
+     * The round trips that a healthy relayed fetch may need besides one for each hop. After a pause, TCP starts with a
+     * small window, and doubles it about this often for a batch.
+     */
+    private static final int SLOW_START_ROUND_TRIPS = 8;
     /**
      * The first direct fetch includes a handshake and cold code, so it is measured again after only this many fetches.
      */
@@ -62,220 +63,209 @@ public final class HoldRouter {
     private static final byte[] HASH_SAMPLE = new byte[8 << 10];
 
     private final Chain chain;
+    private final PeerHealth health;
+    private final PeerProbe probes;
     private final Ticker ticker;
     private final DoubleSupplier hashTimer;
-    private final PerMember<History> histories;
+    private final PerMember<Schedule> schedules;
     /** The fastest measurement so far, because cold code and other threads can only slow hashing down. */
     private double hashNanosPerByte = Double.MAX_VALUE;
 
-    HoldRouter(Chain chain, Membership membership, Ticker ticker) {
-        this(chain, membership, ticker, () -> timeHash(ticker));
-    }
-
     /** {@code hashTimer} measures the nanoseconds that this node needs to hash one byte. */
-    HoldRouter(Chain chain, Membership membership, Ticker ticker, DoubleSupplier hashTimer) {
-        this.hashTimer = hashTimer;
+    HoldRouter(
+            Chain chain,
+            Membership membership,
+            PeerHealth health,
+            PeerProbe probes,
+            Ticker ticker,
+            DoubleSupplier hashTimer) {
         this.chain = chain;
+        this.health = health;
+        this.probes = probes;
         this.ticker = ticker;
-        this.histories = new PerMember<>(membership, History::new);
+        this.hashTimer = hashTimer;
+        this.schedules = new PerMember<>(membership, Schedule::new);
     }
 
-    private static double timeHash(Ticker ticker) {
+    static double timeHash(Ticker ticker) {
         MessageDigest digest = Sha256.newDigest();
         long startNanos = ticker.nanoTime();
         digest.update(HASH_SAMPLE);
         return (double) (ticker.nanoTime() - startNanos) / HASH_SAMPLE.length;
     }
 
-    /** The recent fetches of the files of one origin. */
-    private static final class History {
-        /** The estimated speed of a direct fetch; 0 before the first one. */
-        double directNanosPerByte;
+    /** Decides which fetches of the files of one origin are direct. */
+    private final class Schedule {
         /** The duration of the last relayed fetch that was in time; 0 before the first one. */
         long lastRelayedNanos;
 
+        long nextProbeNanos = ticker.nanoTime();
         int measurementInterval = FIRST_MEASUREMENT_INTERVAL;
         int relayedSinceMeasurement;
-
-        /** The relay to which the next two fields refer. */
-        @Nullable
-        NodeId relay;
-        /** The number of direct fetches that follow if the relay is late again. */
-        int penalty;
-
-        int directFetchesLeft;
         /** The number of fetches for which the network still counts as fast. */
         int fastFetchesLeft;
 
-        /** The duration of a fetch over healthy relays. */
-        long expectedNanos(int hops, long bytes) {
-            return (long) (hops * bytes * directNanosPerByte / 2);
-        }
-
-        /** Counts a fetch, and returns true if it should use {@code nearest}. */
-        boolean chooseRelay(NodeId nearest, int hops) {
-            if (!nearest.equals(relay)) {
-                relay = nearest;
-                penalty = 0;
-                directFetchesLeft = 0;
-            }
+        /** Counts a fetch, and returns true if it should use {@code relay}. */
+        boolean chooseRelay(PeerRecord origin, PeerRecord relay, int hops) {
             // The hops stagger the measurements of the members, which would slow each other down.
             if (relayedSinceMeasurement >= measurementInterval + hops) {
-                measurementInterval = Math.min(GROWTH * measurementInterval, MAX_MEASUREMENT_INTERVAL);
+                measurementInterval = Math.min(4 * measurementInterval, MAX_MEASUREMENT_INTERVAL);
             } else if (fastFetchesLeft > 0) {
                 fastFetchesLeft--;
-            } else if (directFetchesLeft > 0) {
-                directFetchesLeft--;
-            } else if (directNanosPerByte > 0) {
+            } else if (!relay.skipFetch() && origin.nanosPerByte() > 0) {
                 relayedSinceMeasurement++;
                 return true;
             }
             relayedSinceMeasurement = 0;
             return false;
         }
-
-        /**
-         * The estimate at most doubles, because a single slow fetch would otherwise make a slow relay look acceptable.
-         */
-        void onDirect(double nanosPerByte) {
-            directNanosPerByte =
-                    directNanosPerByte == 0 ? nanosPerByte : Math.min(nanosPerByte, 2 * directNanosPerByte);
-        }
-
-        /**
-         * Records a relayed fetch that finished in time, and halves the relay's penalty. A direct fetch should take
-         * twice as long per byte as one transfer between members, {@code hopNanosPerByte}. If
-         * {@link #directNanosPerByte} is more than three times that value, it is outdated, and is lowered by a quarter
-         * of the excess.
-         */
-        void onRelayedInTime(double hopNanosPerByte) {
-            penalty /= 2;
-            directNanosPerByte -= Math.max(0, directNanosPerByte - 3 * hopNanosPerByte) / 4;
-        }
-
-        /** Compares a fetch with the speed of a fast network. */
-        void onFetched(double nanosPerByte, double fastNanosPerByte) {
-            if (nanosPerByte < fastNanosPerByte) {
-                fastFetchesLeft = DIRECT_AFTER_FAST_FETCH;
-            } else if (fastFetchesLeft > 0 && nanosPerByte > BURST_SLOWDOWN * fastNanosPerByte) {
-                fastFetchesLeft = 0;
-                directNanosPerByte = nanosPerByte;
-            }
-        }
-
-        void onLate() {
-            directFetchesLeft = penalty;
-            penalty = Math.max(1, Math.min(GROWTH * penalty, MAX_PENALTY));
-        }
     }
 
-    /**
-     * Returns true if recent fetches show that {@code origin} sends this many bytes within a second. The limit doubles
-     * after the relay was late, because the bytes would otherwise be fetched as a batch, which waits for that relay.
-     */
-    public synchronized boolean arrivesQuickly(NodeId origin, long bytes) {
-        History history = histories.of(origin);
-        long limitNanos = history.penalty > 0 ? 2 * SLOW_FETCH_NANOS : SLOW_FETCH_NANOS;
-        return history.directNanosPerByte > 0 && bytes * history.directNanosPerByte < limitNanos;
+    /** The limit doubles for a relay with a penalty, because a batch would wait for that relay. */
+    boolean arrivesQuickly(FileEntry first, long bytes) {
+        List<NodeId> relays = chain.relays(first);
+        boolean isRelaySlow = !relays.isEmpty() && health.of(relays.get(0)).hasPenalty();
+        double nanos = bytes * health.of(first.originNodeId()).nanosPerByte();
+        return nanos > 0 && nanos < (isRelaySlow ? 2 * SLOW_FETCH_NANOS : SLOW_FETCH_NANOS);
     }
 
     /** Chooses the route of small files of one origin. Returns null if they are too small for any member to relay. */
-    public synchronized @Nullable Route route(List<FileEntry> files) {
-        if (!Chain.occupiesLink(files.stream().mapToLong(FileEntry::sizeBytes))) {
-            return null;
-        }
-        NodeId origin = files.get(0).originNodeId();
-        History history = histories.of(origin);
-        List<NodeId> relays = chain.relays(files.get(0));
-        int hops = relays.size() + 1;
-        NodeId relay = !relays.isEmpty() && history.chooseRelay(relays.get(0), hops) ? relays.get(0) : null;
-        return new Route(
-                origin,
-                relay,
-                hops,
-                files.stream().mapToLong(FileEntry::sizeBytes).sum(),
-                history);
+    synchronized Route.@Nullable Relayed route(List<FileEntry> files) {
+        return Chain.occupiesLink(files.stream().mapToLong(FileEntry::sizeBytes)) ? new HoldRoute(files) : null;
     }
 
-    /** The route of one fetch, which starts now. Used by one thread. */
-    public final class Route {
-        private final NodeId origin;
+    /** The route that the files of one request share. Their fetch starts now. */
+    private final class HoldRoute implements Route.Relayed {
+        private final NodeId originId;
+        private final PeerRecord origin;
+        private final Schedule schedule;
         private final @Nullable NodeId relay;
         private final int hops;
         private final long bytes;
-        private final History history;
         private final long startNanos = ticker.nanoTime();
-        private final long expectedNanos;
-        private final long timeoutNanos;
+        private final long lateNanos;
+        private final long overdueNanos;
 
         private long receivedBytes;
         private boolean hasLeftRelay;
 
-        private Route(NodeId origin, @Nullable NodeId relay, int hops, long bytes, History history) {
-            this.origin = origin;
-            this.relay = relay;
-            this.hops = hops;
-            this.bytes = bytes;
-            this.history = history;
-            this.expectedNanos = history.expectedNanos(hops, bytes);
-            long timeout = Math.min(4 * expectedNanos, expectedNanos + MAX_DELAY_NANOS);
+        HoldRoute(List<FileEntry> files) {
+            List<NodeId> relays = chain.relays(files.get(0));
+            originId = files.get(0).originNodeId();
+            origin = health.of(originId);
+            schedule = schedules.of(originId);
+            hops = relays.size() + 1;
+            relay = hops > 1 && schedule.chooseRelay(origin, health.of(relays.get(0)), hops) ? relays.get(0) : null;
+            bytes = files.stream().mapToLong(FileEntry::sizeBytes).sum();
+
+            long expected = (long) (hops * bytes * origin.nanosPerByte() / 2);
+            long distance = (hops + SLOW_START_ROUND_TRIPS) * origin.roundTripNanos();
+            long timeout = Math.min(4 * expected, expected + MAX_DELAY_NANOS);
             // The estimate may come from a single disturbed fetch, so only relayed fetches can justify a long wait.
-            long maxTimeout = Math.max(SLOW_FETCH_NANOS, 2 * history.lastRelayedNanos);
-            this.timeoutNanos = Math.max(MIN_TIMEOUT_NANOS, Math.min(timeout, maxTimeout));
+            long maxTimeout = Math.max(SLOW_FETCH_NANOS, 2 * schedule.lastRelayedNanos);
+            lateNanos = 2 * expected + distance;
+            overdueNanos = Math.max(MIN_TIMEOUT_NANOS, Math.min(timeout, maxTimeout) + distance);
         }
 
-        /** The peers to try, in order. */
+        @Override
         public List<NodeId> peers() {
-            return relay == null ? List.of(origin) : List.of(relay, origin);
+            return relay == null || hasLeftRelay ? List.of(originId) : List.of(relay, originId);
         }
 
+        @Override
+        public boolean feeds(NodeId peer) {
+            return chain.feeds(peer, originId);
+        }
+
+        @Override
         public boolean isRelay(NodeId peer) {
             return peer.equals(relay);
         }
 
-        /** Returns true if the fetch should stop waiting for the relay. */
-        public boolean isOverdue() {
-            return ticker.nanoTime() - startNanos >= timeoutNanos;
+        @Override
+        public boolean awaitsBegin(NodeId peer) {
+            return isRelay(peer);
         }
 
-        /** Records that the fetch has left an overdue relay, which counts as being late twice. Idempotent. */
-        public void onOverdue() {
-            synchronized (HoldRouter.this) {
-                if (!hasLeftRelay) {
-                    hasLeftRelay = true;
-                    history.onLate();
-                    history.onLate();
+        /** An overdue relay counts as being late twice. */
+        @Override
+        public void reroute() {
+            if (relay != null && !hasLeftRelay) {
+                hasLeftRelay = true;
+                health.of(relay).onLate();
+                health.of(relay).onLate();
+            }
+        }
+
+        @Override
+        public Watch watch(NodeId source, long position, FileEntry last, Workers workers) {
+            return new Watch() {
+                /** The fetch is measured if its first peer has sent all bytes. */
+                @Override
+                public void received(long count) {
+                    receivedBytes += relay == null || isRelay(source) ? count : 0;
+                    if (count > 0 && receivedBytes == bytes) {
+                        onComplete(ticker.nanoTime() - startNanos);
+                    }
                 }
-            }
+
+                @Override
+                public boolean hasBetterSource() {
+                    return isRelay(source) && ticker.nanoTime() - startNanos >= overdueNanos;
+                }
+
+                /** Measures the round trip after a fetch, when the fewest bytes are queued before the response. */
+                @Override
+                public void close() {
+                    if (hops > 1 && receivedBytes == bytes && takeProbeTurn()) {
+                        workers.runAfter(Duration.ZERO, () -> probes.sends(originId, last, 0, 0, () -> false));
+                    }
+                }
+            };
         }
 
-        /** Records verified bytes. The fetch is measured if the first of the {@link #peers} has sent all of them. */
-        public void onReceived(NodeId peer, long count) {
-            if (relay != null && !isRelay(peer)) {
-                return;
-            }
-            receivedBytes += count;
-            if (receivedBytes == bytes) {
-                onComplete(Math.max(1, ticker.nanoTime() - startNanos));
+        private boolean takeProbeTurn() {
+            synchronized (HoldRouter.this) {
+                boolean isDue = !chain.isFuture(schedule.nextProbeNanos);
+                if (isDue) {
+                    schedule.nextProbeNanos = ticker.nanoTime() + Races.REVIEW_INTERVAL.toNanos();
+                }
+                return isDue;
             }
         }
 
         private void onComplete(long elapsedNanos) {
-            double nanosPerByte = (double) elapsedNanos / bytes;
+            // A fetch that beats the round trip had a nearer source, or shows that the round trip is overestimated.
+            long roundTrip = origin.roundTripNanos() < elapsedNanos ? origin.roundTripNanos() : 0;
+            double nanosPerByte = (double) Math.max(1, elapsedNanos - roundTrip) / bytes;
             synchronized (HoldRouter.this) {
-                hashNanosPerByte = Math.min(hashNanosPerByte, hashTimer.getAsDouble());
-                history.onFetched(nanosPerByte, FAST_FETCH_HASHES * hashNanosPerByte);
+                compareWithFastNetwork(nanosPerByte);
+                double estimate = origin.nanosPerByte();
                 if (relay == null) {
-                    history.onDirect(nanosPerByte);
-                } else if (elapsedNanos > 2 * expectedNanos) {
-                    history.onLate();
+                    // Without this limit, a single slow fetch would make a slow relay look acceptable.
+                    origin.setNanosPerByte(estimate == 0 ? nanosPerByte : Math.min(nanosPerByte, 2 * estimate));
+                } else if (elapsedNanos > lateNanos) {
+                    health.of(relay).onLate();
                 } else {
-                    history.lastRelayedNanos = elapsedNanos;
-                    history.onRelayedInTime(nanosPerByte / hops);
+                    schedule.lastRelayedNanos = elapsedNanos;
+                    health.of(relay).onInTime();
+                    // A direct fetch should take as long as two hops, so an estimate above three hops is outdated.
+                    origin.setNanosPerByte(estimate - Math.max(0, estimate - 3 * nanosPerByte / hops) / 4);
                     // Files that reach their quorum without this node are fetched after their registration. They
                     // should use the relay too.
-                    chain.relaysBatch(origin);
+                    chain.relaysBatch(originId);
                 }
+            }
+        }
+
+        private void compareWithFastNetwork(double nanosPerByte) {
+            hashNanosPerByte = Math.min(hashNanosPerByte, hashTimer.getAsDouble());
+            double fastNanosPerByte = FAST_FETCH_HASHES * hashNanosPerByte;
+            if (nanosPerByte < fastNanosPerByte) {
+                schedule.fastFetchesLeft = DIRECT_AFTER_FAST_FETCH;
+            } else if (schedule.fastFetchesLeft > 0 && nanosPerByte > BURST_SLOWDOWN * fastNanosPerByte) {
+                schedule.fastFetchesLeft = 0;
+                origin.setNanosPerByte(nanosPerByte);
             }
         }
     }

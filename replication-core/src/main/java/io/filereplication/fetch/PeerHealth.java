@@ -4,15 +4,14 @@ import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.time.Ticker;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Tracks recent failures of peers, so that healthy peers are tried first. Each record expires. One authentic response
- * clears a peer's condition, but not the records of its bad copies and missing files.
+ * The {@link PeerRecord} of each peer, and its recent failures, so that healthy peers are tried first. Each failure
+ * expires. One authentic response clears a peer's condition, but not its bad copies and missing files.
  *
  * <p>Thread-safe, bounded, no I/O.
  */
@@ -26,10 +25,8 @@ public final class PeerHealth {
     private static final int MAX_BAD_COPIES = 1_024;
 
     private final Ticker ticker;
-    private final Map<NodeId, Seen> peers = new HashMap<>();
+    private final Map<NodeId, PeerRecord> peers = new LinkedHashMap<>(16, 0.75f, /* accessOrder= */ true);
     private final Map<Copy, Long> badCopies = new LinkedHashMap<>();
-    private final Map<NodeId, Long> lackingUntil = new HashMap<>();
-    private final Map<NodeId, Long> receivingNanos = new HashMap<>();
     private volatile Set<NodeId> olderBuilds = Set.of();
 
     /** Starts with all peers healthy. */
@@ -48,9 +45,17 @@ public final class PeerHealth {
         RESTING
     }
 
+    /** Returns the record of {@code peer}. A new one may evict the least recently used. */
+    synchronized PeerRecord of(NodeId peer) {
+        if (peers.size() >= MAX_PEERS && !peers.containsKey(peer)) {
+            peers.remove(peers.keySet().iterator().next());
+        }
+        return peers.computeIfAbsent(peer, unknown -> new PeerRecord(ticker));
+    }
+
     /** Records that the peer sent an authentic response. */
     public synchronized void responded(NodeId peer) {
-        peers.remove(peer);
+        of(peer).condition = Condition.WELL;
     }
 
     /**
@@ -83,11 +88,7 @@ public final class PeerHealth {
 
     /** Records that the peer did not have a file. */
     public synchronized void lackedFile(NodeId peer) {
-        long now = ticker.nanoTime();
-        lackingUntil.values().removeIf(until -> now - until >= 0);
-        if (lackingUntil.size() < MAX_PEERS) {
-            lackingUntil.put(peer, now + LACKING_NANOS);
-        }
+        of(peer).lackingUntil = ticker.nanoTime() + LACKING_NANOS;
     }
 
     /**
@@ -95,21 +96,17 @@ public final class PeerHealth {
      * up too, and lacks the next files as well.
      */
     public synchronized boolean lacksFiles(NodeId peer) {
-        Long until = lackingUntil.get(peer);
-        return until != null && ticker.nanoTime() - until < 0;
+        return ticker.nanoTime() - of(peer).lackingUntil < 0;
     }
 
     /** Records that bytes of a slow message from the peer are arriving. */
     synchronized void sendsSlowly(NodeId peer) {
-        if (receivingNanos.size() >= MAX_PEERS) {
-            receivingNanos.clear();
-        }
-        receivingNanos.put(peer, ticker.nanoTime());
+        of(peer).slowBytesNanos = ticker.nanoTime();
     }
 
     /** Returns true if bytes of a slow message from {@code peer} have arrived within {@code time}. */
     synchronized boolean wasSendingSlowly(NodeId peer, Duration time) {
-        Long nanos = receivingNanos.get(peer);
+        Long nanos = of(peer).slowBytesNanos;
         return nanos != null && ticker.nanoTime() - nanos < time.toNanos();
     }
 
@@ -125,8 +122,8 @@ public final class PeerHealth {
 
     /** Returns the current condition of {@code peer}. */
     public synchronized Condition condition(NodeId peer) {
-        Seen seen = peers.get(peer);
-        return seen == null || ticker.nanoTime() - seen.untilNanos() >= 0 ? Condition.WELL : seen.condition();
+        PeerRecord record = of(peer);
+        return ticker.nanoTime() - record.conditionUntil < 0 ? record.condition : Condition.WELL;
     }
 
     /** Returns true if {@code peer} recently sent bytes of {@code path} that did not match. */
@@ -141,19 +138,11 @@ public final class PeerHealth {
     }
 
     private synchronized void setCondition(NodeId peer, Condition condition, long nanos) {
-        long now = ticker.nanoTime();
-        if (condition == Condition.UNREACHABLE && condition(peer) == Condition.RESTING) {
-            return;
-        }
-        if (peers.size() >= MAX_PEERS) {
-            peers.values().removeIf(seen -> now - seen.untilNanos() >= 0);
-        }
-        if (peers.size() < MAX_PEERS) {
-            peers.put(peer, new Seen(condition, now + nanos));
+        if (condition != Condition.UNREACHABLE || condition(peer) != Condition.RESTING) {
+            of(peer).condition = condition;
+            of(peer).conditionUntil = ticker.nanoTime() + nanos;
         }
     }
-
-    private record Seen(Condition condition, long untilNanos) {}
 
     private record Copy(NodeId peer, FilePath path) {}
 }

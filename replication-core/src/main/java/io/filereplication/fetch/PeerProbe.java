@@ -11,7 +11,7 @@ public interface PeerProbe {
      * Returns true if {@code peer} sent the range. The bytes count against the bandwidth limits, and are dropped.
      * Blocks like {@link Fetcher#fetch}.
      *
-     * @param length 0 checks that the peer has the bytes before {@code offset}
+     * @param length 0 checks that the peer has the bytes before {@code offset}, and measures the round trip
      */
     boolean sends(NodeId peer, FileEntry entry, long offset, long length, BooleanSupplier cancelled)
             throws InterruptedException;

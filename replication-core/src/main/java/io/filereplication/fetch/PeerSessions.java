@@ -49,6 +49,7 @@ final class PeerSessions {
     private final Credentials credentials;
     private final PeerTransport transport;
     private final FetchConfig config;
+    private final PeerHealth health;
     private final RandomGenerator random;
     private final Map<ProofFailure, LongAdder> rejections = new EnumMap<>(ProofFailure.class);
     private final NodeLog log;
@@ -56,10 +57,16 @@ final class PeerSessions {
     private final Map<NodeId, SilenceLimit> silenceLimits = new ConcurrentHashMap<>();
 
     PeerSessions(
-            Credentials credentials, PeerTransport transport, FetchConfig config, RandomGenerator random, NodeLog log) {
+            Credentials credentials,
+            PeerTransport transport,
+            FetchConfig config,
+            PeerHealth health,
+            RandomGenerator random,
+            NodeLog log) {
         this.credentials = credentials;
         this.transport = transport;
         this.config = config;
+        this.health = health;
         this.random = random;
         this.log = log;
         for (ProofFailure kind : ProofFailure.values()) {
@@ -301,7 +308,8 @@ final class PeerSessions {
     }
 
     /** A handshake in flight, and the time at which it times out on an idle connection. */
-    private record Hello(ClientHandshake handshake, PeerTransport.Response response, long deadlineNanos) {
+    private record Hello(
+            ClientHandshake handshake, PeerTransport.Response response, long sentNanos, long deadlineNanos) {
         long nanosLeft(long now) {
             return deadlineNanos + response.receivingNanos() - now;
         }
@@ -314,6 +322,7 @@ final class PeerSessions {
         return new Hello(
                 handshake,
                 response,
+                waiting.nanoTime(),
                 waiting.nanoTime() + config.acknowledgementTimeout().toNanos());
     }
 
@@ -325,7 +334,10 @@ final class PeerSessions {
                 ? waiting.next(hello.response(), nanos)
                 : hello.response().next(Duration.ZERO)) {
             if (packet != null) {
-                return hello.handshake().complete(joined(packet));
+                long roundTripNanos = waiting.nanoTime() - hello.sentNanos();
+                ClientSession session = hello.handshake().complete(joined(packet));
+                health.of(server).onRoundTrip(roundTripNanos);
+                return session;
             }
         } catch (WireException e) {
             reject(hello.response(), e);

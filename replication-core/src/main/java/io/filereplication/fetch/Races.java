@@ -21,9 +21,9 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe. Has no I/O and no threads: the caller performs each {@link Probe}. Calls the chain under its own
  * lock.
  */
-public final class Races {
+final class Races {
     /** The time between two <em>reviews</em>, the periodic checks for a faster source; see {@link Leg#review}. */
-    public static final Duration REVIEW_INTERVAL = Duration.ofSeconds(1);
+    static final Duration REVIEW_INTERVAL = Duration.ofSeconds(1);
 
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
     private static final long SECOND = Duration.ofSeconds(1).toNanos();
@@ -75,19 +75,19 @@ public final class Races {
      */
     private static final int RACE_PAUSE_FACTOR = 20;
 
-    private static final long MAX_SLOW_RACE_PAUSE = 64 * SECOND;
-
     private final Chain chain;
+    private final PeerHealth health;
     private final Ticker ticker;
     private final PerMember<Link> links;
 
-    Races(Chain chain, Membership membership, Ticker ticker) {
+    Races(Chain chain, Membership membership, PeerHealth health, Ticker ticker) {
+        this.health = health;
         this.chain = chain;
         this.links = new PerMember<>(membership, Link::new);
         this.ticker = ticker;
     }
 
-    /** The measurements of one source. All transfers share them, because they share the source's network link. */
+    /** The reviews and races of one source, which all its transfers share. */
     private final class Link {
         /** The bytes of relayed files that the peer has sent. */
         long bytes;
@@ -99,8 +99,6 @@ public final class Races {
         long reviewedBytes;
         /** The most bytes that the peer has sent in the interval of a review. */
         long bestBytes;
-        /** The number of races that the peer has lost. */
-        long losses;
 
         long nextRace = reviewedNanos;
         long racePause = FIRST_PAUSE;
@@ -128,8 +126,8 @@ public final class Races {
 
     private void passOver(NodeId relay) {
         Link link = links.of(relay);
-        link.losses++;
-        link.nextRace = chain.passOver(relay);
+        health.of(relay).pause(PeerRecord.SLOW);
+        link.nextRace = health.of(relay).pausedUntil();
         link.racePause = FIRST_PAUSE;
         link.rivalProbes = 0;
     }
@@ -141,13 +139,13 @@ public final class Races {
      * @param position the number of bytes that are here
      * @param earlierLegs the number of legs of this transfer that a review has ended
      */
-    public synchronized Leg begin(FileEntry entry, FileEntry last, NodeId source, long position, int earlierLegs) {
+    synchronized Leg begin(FileEntry entry, FileEntry last, NodeId source, long position, int earlierLegs) {
         return new Leg(
                 entry, last, source, position, ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND);
     }
 
     /** A request that tests if {@code peer} can send a range of a file. The received bytes are discarded. */
-    public record Probe(NodeId peer, FileEntry entry, long offset, long length) {}
+    record Probe(NodeId peer, FileEntry entry, long offset, long length) {}
 
     private enum Stage {
         IDLE,
@@ -162,13 +160,13 @@ public final class Races {
      * The part of a transfer that comes from one source. It lasts until the fetch ends, or until a review has found a
      * better source.
      */
-    public final class Leg {
+    final class Leg {
         private final FileEntry entry;
         private final FileEntry last;
         private final NodeId source;
         private final Link link;
         private final long noReturnBefore;
-        private final long lossesBefore;
+        private final long earlierPause;
         private final long begunNanos;
 
         private long position;
@@ -197,7 +195,7 @@ public final class Races {
             this.position = position;
             this.noReturnBefore = noReturnBefore;
             this.link = links.of(source);
-            this.lossesBefore = link.losses;
+            this.earlierPause = health.of(source).pausedUntil();
             if (!chain.isFuture(chain.sentNanos(source) + MAX_GAP)) {
                 link.reviewed();
             }
@@ -210,12 +208,12 @@ public final class Races {
          * The time until the first check for a faster source. Consecutive fetches from one source continue the same
          * interval, because short fetches would otherwise never be checked.
          */
-        public Duration untilFirstReview() {
+        Duration untilFirstReview() {
             return Duration.ofNanos(Math.max(0, reviewNanos + REVIEW_INTERVAL.toNanos() - ticker.nanoTime()));
         }
 
         /** Records verified bytes from the source. */
-        public void received(long bytes) {
+        void received(long bytes) {
             synchronized (Races.this) {
                 position += bytes;
                 link.bytes += bytes;
@@ -224,19 +222,21 @@ public final class Races {
         }
 
         /** Returns true if the transfer should end this leg and choose its source again. */
-        public boolean hasBetterSource() {
+        boolean hasBetterSource() {
             synchronized (Races.this) {
-                return hasNearerRelay || link.losses != lossesBefore;
+                boolean isPassedOver = !source.equals(entry.originNodeId())
+                        && health.of(source).pausedUntil() != earlierPause;
+                return hasNearerRelay || isPassedOver;
             }
         }
 
-        public boolean isOver() {
+        boolean isOver() {
             synchronized (Races.this) {
                 return hasEnded || hasBetterSource();
             }
         }
 
-        public void end() {
+        void end() {
             synchronized (Races.this) {
                 hasEnded = true;
                 if (position >= entry.sizeBytes()
@@ -250,7 +250,8 @@ public final class Races {
          * Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to
          * {@link #probed}.
          */
-        public @Nullable Probe review() {
+        @Nullable
+        Probe review() {
             synchronized (Races.this) {
                 // Scales the bytes to one interval. A race can delay the review by seconds, which would otherwise make
                 // the source look faster.
@@ -338,14 +339,15 @@ public final class Races {
         }
 
         /** Returns true if the result of the running probe no longer matters. */
-        public boolean isProbeDecided() {
+        boolean isProbeDecided() {
             synchronized (Races.this) {
                 return isOver() || (stage == Stage.RACE && link.bytes - bytesAtRace >= RACE_REQUEST_BYTES);
             }
         }
 
         /** Takes the result of a probe, and returns the next probe of this review, or null. */
-        public @Nullable Probe probed(Probe probe, boolean wasSent) {
+        @Nullable
+        Probe probed(Probe probe, boolean wasSent) {
             synchronized (Races.this) {
                 boolean isOpen = wasSent && !isProbeDecided();
                 if (stage == Stage.RETURN) {
@@ -385,7 +387,7 @@ public final class Races {
                     link.nextRace = ticker.nanoTime()
                             + Math.max(
                                     link.racePause,
-                                    Math.min(MAX_SLOW_RACE_PAUSE, RACE_PAUSE_FACTOR * raceDurationNanos));
+                                    Math.min(PeerRecord.MAX_PAUSE, RACE_PAUSE_FACTOR * raceDurationNanos));
                     link.racePause = Math.min(2 * link.racePause, MAX_RACE_PAUSE);
                 }
                 link.racer = null;

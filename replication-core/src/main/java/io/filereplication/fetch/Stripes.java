@@ -3,7 +3,6 @@ package io.filereplication.fetch;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -17,9 +16,6 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Stripes {
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
-    private static final long SECOND = Duration.ofSeconds(1).toNanos();
-    private static final long FIRST_PAUSE = 4 * SECOND;
-    private static final long MAX_PAUSE = 64 * SECOND;
     private static final int MAX_PEERS = 64;
     private static final int SPARE_CHUNKS = 8;
     /** A file with at most this many missing bytes is not striped, because one request fetches them. */
@@ -30,7 +26,7 @@ public final class Stripes {
      */
     private static final int OVERDUE_FACTOR = 4;
 
-    private static final long MIN_OVERDUE = SECOND / 2;
+    private static final long MIN_OVERDUE = Duration.ofMillis(500).toNanos();
     /**
      * At each assignment, the estimated time per byte of every idle peer is multiplied by this factor, so that a slow
      * peer is eventually tried again.
@@ -38,7 +34,7 @@ public final class Stripes {
     private static final double IDLE_DECAY = 0.995;
 
     private static final class Share {
-        /** The peer's estimated transfer time per byte; 0 until its first range has arrived. */
+        /** The time per byte that this fetch gets of the peer's link; 0 until its first range has arrived. */
         double nanosPerByte;
 
         long outstandingBytes;
@@ -47,13 +43,9 @@ public final class Stripes {
     }
 
     private final Map<NodeId, Share> shares = new LinkedHashMap<>();
-    /**
-     * The time at which each temporarily excluded peer is tried again. {@link #pauses} has the length of its last
-     * exclusion.
-     */
-    private final Map<NodeId, Long> retryTimes = new LinkedHashMap<>();
+    /** The peers that are left out until their pause is over. */
+    private final Map<NodeId, PeerRecord> paused = new LinkedHashMap<>();
 
-    private final Map<NodeId, Long> pauses = new HashMap<>();
     private final NodeId first;
     private NodeId sender;
     private long windowBytes;
@@ -88,7 +80,7 @@ public final class Stripes {
 
     /** Returns true if all peers except the first are permanently excluded. */
     boolean hasOnlyFirst() {
-        return retryTimes.isEmpty() && shares.size() == 1 && shares.containsKey(first);
+        return paused.isEmpty() && shares.size() == 1 && shares.containsKey(first);
     }
 
     /**
@@ -115,9 +107,9 @@ public final class Stripes {
     /** Returns the peer for the next range; null if none is left. */
     @Nullable
     NodeId assign(long bytes, long now) {
-        for (NodeId peer : List.copyOf(retryTimes.keySet())) {
-            if (!shares.isEmpty() && now - retryTimes.getOrDefault(peer, now) >= 0) {
-                retryTimes.remove(peer);
+        for (NodeId peer : List.copyOf(paused.keySet())) {
+            if (!shares.isEmpty() && !Objects.requireNonNull(paused.get(peer)).isPaused()) {
+                paused.remove(peer);
                 shares.put(peer, new Share());
             }
         }
@@ -185,32 +177,14 @@ public final class Stripes {
         return isOverdue;
     }
 
-    /** How long a peer that has failed is left out. The pause grows with each failure. */
-    enum Absence {
-        /** The peer is busy, or has restarted. */
-        BRIEF,
-        /**
-         * The peer timed out. It may only be overloaded, so it is tried again, but rarely, because each try of a hung
-         * peer delays the file.
-         */
-        LONG,
-        FINAL;
-
-        static Absence after(FetchException failure) {
-            if (failure instanceof SilentPeerException) {
-                return LONG;
-            }
-            return failure.kind() == FetchException.Kind.BUSY ? BRIEF : FINAL;
-        }
+    /** Leaves {@code peer} out of the rest of this fetch. */
+    void leaveOut(NodeId peer) {
+        shares.remove(peer);
     }
 
-    void leaveOut(NodeId peer, Absence absence, long now) {
-        shares.remove(peer);
-        if (absence != Absence.FINAL) {
-            long minPause = absence == Absence.BRIEF ? SECOND / 4 : FIRST_PAUSE;
-            retryTimes.put(
-                    peer,
-                    now + pauses.merge(peer, minPause, (last, min) -> Math.max(min, Math.min(2 * last, MAX_PAUSE))));
-        }
+    /** Raises the penalty of a peer that was left out, and uses the peer again after its pause. */
+    void retryAfterPause(NodeId peer, PeerRecord record, int minPenalty) {
+        record.pause(minPenalty);
+        paused.put(peer, record);
     }
 }

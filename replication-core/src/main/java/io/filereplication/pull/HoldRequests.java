@@ -10,7 +10,6 @@ import io.filereplication.Sha256;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.fetch.Chain;
-import io.filereplication.fetch.Routes;
 import io.filereplication.pull.Job.Verdict;
 import io.filereplication.store.PromiseResult;
 import io.filereplication.store.PullStore.Evidence;
@@ -189,7 +188,7 @@ final class HoldRequests {
             promise(items.stream().filter(item -> item.file.mayTrust()).toList(), Evidence.REGISTERED_OR_PROMISED);
             promise(verified, Evidence.VERIFIED_FOR_PUT);
             List<Item> missing = items.stream().filter(Item::isOpen).toList();
-            boolean isBatch = isBatch(requester, missing);
+            boolean isBatch = isBatch(missing);
             Pulls.Started atOnce = missing.isEmpty() ? null : owner.call(() -> begin(missing, isBatch));
             if (atOnce == null) {
                 await(items.stream().filter(item -> awaitsLargeFiles || item.isSmall()), MAX_WAIT);
@@ -281,15 +280,13 @@ final class HoldRequests {
     }
 
     /** Returns true if the small files are too many to be fetched at once. */
-    private boolean isBatch(NodeId requester, List<Item> missing) {
+    private boolean isBatch(List<Item> missing) {
         long bytes = smallSizes(missing).sum();
-        Routes routes = parts.peers().routes();
         if (bytes <= Chain.COMBINED_BYTES) {
             return false;
         }
         return Chain.linkBytes(smallSizes(missing)) > Chain.BATCH_BYTES
-                || routes == null
-                || !routes.holds().arrivesQuickly(requester, bytes);
+                || !parts.peers().planner().arrivesQuickly(missing.get(0).entry, bytes);
     }
 
     private static LongStream smallSizes(List<Item> items) {

@@ -6,15 +6,12 @@ import io.filereplication.PrefixDigests;
 import io.filereplication.StorageException;
 import io.filereplication.disk.Arrival;
 import io.filereplication.disk.PartialFile;
-import io.filereplication.fetch.Chain;
 import io.filereplication.fetch.FetchException;
 import io.filereplication.fetch.FetchItem;
 import io.filereplication.fetch.FetchOutcome;
 import io.filereplication.fetch.Fetcher;
-import io.filereplication.fetch.HoldRouter;
-import io.filereplication.fetch.Races;
 import io.filereplication.fetch.ResumableFile;
-import io.filereplication.fetch.Routes;
+import io.filereplication.fetch.Route;
 import io.filereplication.fetch.SignOfLife;
 import io.filereplication.fetch.Stripes;
 import io.filereplication.pull.Job.Verdict;
@@ -30,8 +27,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
-import java.util.function.BooleanSupplier;
-import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -55,15 +50,11 @@ final class PullAttempt {
 
     private final PullParts parts;
     private final Fetcher fetcher;
-    private final @Nullable Routes routes;
+    private final Route route;
     private final Job.Item item;
     private final FileEntry entry;
     /** The peers to try, in order. */
     private List<NodeId> peers;
-    /** Null unless the file comes along its chain. */
-    private final @Nullable Relaying relaying;
-    /** Replaces {@link #relaying} for the few small files of a hold request. The attempts of the request share it. */
-    private final HoldRouter.@Nullable Route holdRoute;
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
 
@@ -87,40 +78,16 @@ final class PullAttempt {
     private @Nullable Verdict verdict;
     private String reason = "not begun";
 
-    /**
-     * Creates an attempt.
-     *
-     * @param candidates in order of preference. Peers that sent bad bytes of this version are moved to the end
-     * @param isRelayed true if the file, or its batch, comes along the {@link Chain}
-     */
-    PullAttempt(PullParts parts, Job.Item item, List<NodeId> candidates, boolean isRelayed) {
-        this(parts, item, candidates, isRelayed, null);
-    }
-
-    /** Creates an attempt for one of the files of {@code holdRoute}. */
-    PullAttempt(PullParts parts, Job.Item item, HoldRouter.Route holdRoute) {
-        this(parts, item, holdRoute.peers(), false, holdRoute);
-    }
-
-    private PullAttempt(
-            PullParts parts,
-            Job.Item item,
-            List<NodeId> candidates,
-            boolean isRelayed,
-            HoldRouter.@Nullable Route holdRoute) {
-        this.holdRoute = holdRoute;
+    PullAttempt(PullParts parts, Job.Item item, Route route) {
         this.parts = parts;
         this.fetcher = parts.peers().fetcher();
-        this.routes = parts.peers().routes();
+        this.route = route;
         this.item = item;
         this.entry = item.entry();
         this.sentBadBytes = new HashSet<>(item.findings().sentBadBytes());
         this.withoutFile = new HashSet<>(item.findings().withoutFile());
         this.fromPeer = item.findings().fromPeer();
-        this.relaying = routes != null && isRelayed
-                ? new Relaying(routes, parts.scheduler(), parts.owner(), entry, candidates)
-                : null;
-        this.peers = withCorruptSendersLast(relaying == null ? candidates : relaying.peers());
+        this.peers = withCorruptSendersLast(route.peers());
     }
 
     private List<NodeId> withCorruptSendersLast(List<NodeId> candidates) {
@@ -164,7 +131,9 @@ final class PullAttempt {
                 if (item.occasion().isCatchingUp() && item.occasion() != Occasion.VIEW) {
                     partial.bypassCache();
                 }
-                offerToLaterMembers(partial);
+                if (route instanceof Route.Relayed relayed) {
+                    arrival = partial.relay(relayed::feeds);
+                }
                 resume();
             } else {
                 endComplete(known);
@@ -175,20 +144,14 @@ final class PullAttempt {
     }
 
     private void passOver(Set<NodeId> relays) {
-        if (relaying != null) {
-            peers = withCorruptSendersLast(relaying.passOver(relays));
+        if (route instanceof Route.Relayed relayed) {
+            relayed.passOver(relays);
+            peers = withCorruptSendersLast(route.peers());
         }
     }
 
-    /** Returns true if later members of the chain may wait for this node to relay the file. */
-    private boolean isInChain() {
-        return relaying != null || holdRoute != null;
-    }
-
-    private void offerToLaterMembers(PartialFile partial) {
-        if (routes != null && isInChain()) {
-            arrival = partial.relay(peer -> routes.chain().feeds(peer, entry.originNodeId()));
-        }
+    private boolean isRelay(NodeId peer) {
+        return route instanceof Route.Relayed relayed && relayed.isRelay(peer);
     }
 
     private void resume() throws StorageException, InterruptedException {
@@ -215,7 +178,7 @@ final class PullAttempt {
             end(Verdict.BUSY, String.valueOf(e.getMessage()));
         } else {
             parts.counters().storageFailure(LOG, "{}: storage failure; will retry", entry.version(), e);
-            if (isInChain()) {
+            if (route instanceof Route.Relayed) {
                 parts.files().relayFailed(entry);
             }
             end(Verdict.FAILED, "storage failure");
@@ -264,11 +227,11 @@ final class PullAttempt {
                 .toArray();
         long startNanos = parts.nanoTime();
         List<FetchOutcome> outcomes;
-        try (Relaying.Review review = review(peer, attempts)) {
+        Route.Watch watch = watch(parts, peer, attempts);
+        try (watch) {
             List<FetchItem> items = new ArrayList<>(attempts.size());
             for (PullAttempt attempt : attempts) {
-                items.add(attempt.item(
-                        peer, review == null || attempt.relaying == null ? null : attempt.relaying.join(review)));
+                items.add(attempt.item(peer, watch));
             }
             items.set(0, items.get(0).watchedBy(sign -> attempts.get(0).onSignOfLife(peer, sign, open)));
             Fetcher fetcher = parts.peers().fetcher();
@@ -278,8 +241,9 @@ final class PullAttempt {
         }
         long bytes = outcomes.stream().mapToLong(FetchOutcome::receivedBytes).sum();
         parts.counters().time(startNanos, (timings, elapsed) -> timings.fetched(peer, outcomes.size(), bytes, elapsed));
+        boolean hasBetterSource = watch != null && watch.hasBetterSource();
         for (int i = 0; i < attempts.size(); i++) {
-            attempts.get(i).handleOutcome(peer, offsets[i], outcomes.get(i));
+            attempts.get(i).handleOutcome(peer, offsets[i], outcomes.get(i), hasBetterSource);
         }
         for (PullAttempt attempt : attempts) {
             if (attempt.awaitsRelay) {
@@ -290,46 +254,34 @@ final class PullAttempt {
         }
     }
 
-    /**
-     * Starts the periodic check for a better source, based on the largest relayed file. Returns null if no file is
-     * relayed.
-     */
-    private static Relaying.@Nullable Review review(NodeId peer, List<PullAttempt> attempts) {
+    /** Watches a fetch by the route of its largest relayed file. Returns null if no file is relayed. */
+    private static Route.@Nullable Watch watch(PullParts parts, NodeId peer, List<PullAttempt> attempts) {
         FileEntry last = attempts.get(attempts.size() - 1).entry;
+        Route.Workers workers = (delay, task) ->
+                parts.scheduler().executeAfter(delay, () -> parts.owner().workHere(task::run));
         return attempts.stream()
-                .filter(attempt -> attempt.relaying != null)
+                .filter(attempt -> attempt.route instanceof Route.Relayed)
                 .max(Comparator.comparingLong(attempt -> attempt.entry.sizeBytes()))
-                .map(largest -> Objects.requireNonNull(largest.relaying)
-                        .review(peer, largest.file().partial().length(), last))
+                .map(largest -> ((Route.Relayed) largest.route)
+                        .watch(peer, largest.file().partial().length(), last, workers))
                 .orElse(null);
     }
 
-    private FetchItem item(NodeId peer, Races.@Nullable Leg leg) {
-        if (holdRoute != null) {
-            return relayedItem(
-                    peer,
-                    bytes -> holdRoute.onReceived(peer, bytes),
-                    () -> holdRoute.isRelay(peer) && holdRoute.isOverdue());
-        }
-        if (leg == null) {
+    private FetchItem item(NodeId peer, Route.@Nullable Watch watch) {
+        if (watch == null || !(route instanceof Route.Relayed)) {
             stripes = stripes(peer);
             return file().item(bytes -> count(sender(peer), bytes), this::isStopped)
                     .with(stripes);
         }
-        return relayedItem(peer, leg::received, leg::hasBetterSource);
-    }
-
-    /** Returns an item whose chunks are offered to the later members of the chain. */
-    private FetchItem relayedItem(NodeId peer, LongConsumer onReceived, BooleanSupplier leavesPeer) {
         return file().item(
                         bytes -> {
                             if (arrival != null) {
                                 file().announceTo(arrival);
                             }
-                            onReceived.accept(bytes);
+                            watch.received(bytes);
                             count(peer, bytes);
                         },
-                        () -> isStopped() || leavesPeer.getAsBoolean());
+                        () -> isStopped() || watch.hasBetterSource());
     }
 
     /**
@@ -337,7 +289,7 @@ final class PullAttempt {
      * relay's keep-alive counts, because a relay stops waiting when its own fetch shows no sign of life.
      */
     private void onSignOfLife(NodeId peer, SignOfLife sign, List<PullAttempt> open) {
-        if (sign == SignOfLife.BYTES || (relaying != null && relaying.isRelay(peer))) {
+        if (sign == SignOfLife.BYTES || isRelay(peer)) {
             for (PullAttempt attempt : open) {
                 attempt.item.progress().incrementAndGet();
                 if (attempt.arrival != null) {
@@ -360,10 +312,10 @@ final class PullAttempt {
      * is used at a time, so that a second failure can be attributed to it.
      */
     private @Nullable Stripes stripes(NodeId peer) {
-        if (routes == null || PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
+        if (PullQueue.isSmall(entry) || !peerFailures.isEmpty()) {
             return null;
         }
-        List<NodeId> others = new ArrayList<>(routes.leastBusy().well(peers, entry));
+        List<NodeId> others = new ArrayList<>(route.stripePeers());
         others.removeAll(sentBadBytes);
         return Stripes.of(peer, others, entry.sizeBytes() - file().partial().length());
     }
@@ -373,7 +325,8 @@ final class PullAttempt {
         return stripes == null ? peer : stripes.sender();
     }
 
-    private void handleOutcome(NodeId peer, long offset, FetchOutcome outcome) throws InterruptedException {
+    private void handleOutcome(NodeId peer, long offset, FetchOutcome outcome, boolean hasBetterSource)
+            throws InterruptedException {
         awaitsRelay = false;
         if (outcome.receivedBytes() > 0) {
             fromPeer = true;
@@ -387,13 +340,9 @@ final class PullAttempt {
         if (outcome instanceof FetchOutcome.Failed failure) {
             FetchException why = failure.reason();
             LOG.debug("{}: {} did not send it: {}", entry.version(), peer, why.getMessage());
-            if (relaying != null && !isStopped() && staysInChain(relaying, peer, failure)) {
-                return;
-            }
-            if (holdRoute != null
-                    && holdRoute.isRelay(peer)
+            if (route instanceof Route.Relayed relayed
                     && !isStopped()
-                    && awaitOrLeaveRelay(holdRoute, why.kind())) {
+                    && staysOnRoute(relayed, peer, failure, hasBetterSource)) {
                 return;
             }
             switch (why.kind()) {
@@ -410,35 +359,19 @@ final class PullAttempt {
         }
     }
 
-    /**
-     * Returns true if the fetch has not really failed: a review has found a better source, or the relay has not begun
-     * yet.
-     */
-    private boolean staysInChain(Relaying chain, NodeId peer, FetchOutcome.Failed failure) {
+    /** Returns true if the fetch has not really failed: there is a better source, or the relay has not begun yet. */
+    private boolean staysOnRoute(
+            Route.Relayed relayed, NodeId peer, FetchOutcome.Failed failure, boolean hasBetterSource) {
         FetchException.Kind kind = failure.reason().kind();
-        if (kind == FetchException.Kind.CANCELLED && chain.hasBetterSource()) {
+        boolean hasNotBegun = kind == FetchException.Kind.FILE_NOT_ON_PEER && failure.receivedBytes() == 0;
+        if (hasBetterSource && (hasNotBegun || kind == FetchException.Kind.CANCELLED)) {
             parts.counters().add(PullNumber.REROUTED);
-            peers = withCorruptSendersLast(chain.reroute());
+            relayed.reroute();
+            peers = withCorruptSendersLast(route.peers());
             peerIndex = 0;
             return true;
         }
-        awaitsRelay =
-                kind == FetchException.Kind.FILE_NOT_ON_PEER && failure.receivedBytes() == 0 && chain.awaitsBegin(peer);
-        return awaitsRelay;
-    }
-
-    /** Waits for a relay that lacks the file, and leaves one that is overdue. Returns false for any other failure. */
-    private boolean awaitOrLeaveRelay(HoldRouter.Route route, FetchException.Kind kind) {
-        if (kind != FetchException.Kind.CANCELLED && kind != FetchException.Kind.FILE_NOT_ON_PEER) {
-            return false;
-        }
-        if (route.isOverdue()) {
-            route.onOverdue();
-            parts.counters().add(PullNumber.REROUTED);
-            peerIndex++;
-            return true;
-        }
-        awaitsRelay = kind == FetchException.Kind.FILE_NOT_ON_PEER;
+        awaitsRelay = hasNotBegun && relayed.awaitsBegin(peer);
         return awaitsRelay;
     }
 
@@ -464,7 +397,7 @@ final class PullAttempt {
     private void onChecksumMismatch(NodeId peer, String why) throws InterruptedException {
         parts.counters().failureOf(peer, FetchException.Kind.CHECKSUM_MISMATCH);
         parts.log().failure(LOG, "{}: {} sent corrupt bytes; will retry: {}", entry.version(), peer, why);
-        if (stripes != null || (relaying != null && relaying.isRelay(peer))) {
+        if (stripes != null || isRelay(peer)) {
             // Keeps the earlier chunks, which are checked against the next peer's prefix digest before the fetch
             // resumes.
             closePartial();

@@ -4,8 +4,10 @@ import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
 import io.filereplication.PeerResolver;
 import io.filereplication.StorageException;
-import io.filereplication.fetch.HoldRouter;
-import io.filereplication.fetch.Routes;
+import io.filereplication.fetch.Route;
+import io.filereplication.fetch.RoutePlanner;
+import io.filereplication.fetch.RoutePlanner.Purpose;
+import io.filereplication.fetch.RoutePlanner.Wanted;
 import io.filereplication.pull.Job.Item;
 import io.filereplication.pull.Job.Result;
 import io.filereplication.pull.Job.Verdict;
@@ -26,7 +28,6 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.Lock;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -46,7 +47,7 @@ final class PullWorker {
     private final PeerResolver resolver;
     private final Prefetches prefetches;
     private final PullStore files;
-    private final @Nullable Routes routes;
+    private final RoutePlanner planner;
     private final Supplier<Set<NodeId>> members;
     private final Consumer<List<Result>> report;
 
@@ -64,7 +65,7 @@ final class PullWorker {
         this.resolver = parts.peers().resolver();
         this.prefetches = prefetches;
         this.files = parts.files();
-        this.routes = parts.peers().routes();
+        this.planner = parts.peers().planner();
         this.members = members;
         this.report = report;
         this.batchLock = parts.scheduler().newLock();
@@ -92,44 +93,30 @@ final class PullWorker {
 
     // Registered files.
 
-    /** Fetches from the least busy member during a catch-up, and otherwise along the relay chain or from the origin. */
     private void fetchRegistered(List<Item> items) throws InterruptedException {
-        Item first = items.get(0);
-        List<NodeId> firstCandidates = candidates(first.entry());
-        NodeId leastBusyPeer = routes != null && first.occasion().isCatchingUp()
-                ? routes.leastBusy().borrow(firstCandidates, first.entry())
-                : null;
+        List<Route> routes = planner.plan(items.stream().map(this::wanted).toList());
         try {
-            fetch(attemptsAtOnePeer(items, firstCandidates, leastBusyPeer), true);
+            fetch(attemptsAtOnePeer(items, routes), true);
         } finally {
-            if (routes != null && leastBusyPeer != null) {
-                routes.leastBusy().giveBack(leastBusyPeer);
-            }
+            routes.forEach(Route::release);
         }
+    }
+
+    private Wanted wanted(Item item) {
+        Purpose purpose = item.occasion().isCatchingUp() ? Purpose.CATCH_UP : Purpose.NEW_ENTRY;
+        return new Wanted(item.entry(), purpose, item.queuedAtNanos(), candidates(item.entry()));
     }
 
     /**
      * Creates attempts for the files whose first peer is the same as the first file's, and returns the other files to
      * the queue. The peer is not chosen when a file is queued, because the choice would become stale.
      */
-    private List<PullAttempt> attemptsAtOnePeer(
-            List<Item> items, List<NodeId> firstCandidates, @Nullable NodeId leastBusyPeer) {
+    private List<PullAttempt> attemptsAtOnePeer(List<Item> items, List<Route> routes) {
         List<PullAttempt> attempts = new ArrayList<>(items.size());
         Deque<Result> others = new ArrayDeque<>();
-        for (Item item : items) {
-            if (routes != null && !item.occasion().isCatchingUp()) {
-                routes.chain().pulls(item.entry(), item.queuedAtNanos());
-            }
-        }
-        for (Item item : items) {
-            boolean isCatchingUp = item.occasion().isCatchingUp();
-            List<NodeId> candidates = new ArrayList<>(attempts.isEmpty() ? firstCandidates : candidates(item.entry()));
-            if (leastBusyPeer != null && isCatchingUp && candidates.remove(leastBusyPeer)) {
-                candidates.add(0, leastBusyPeer);
-            }
-            boolean isRelayed =
-                    routes != null && !isCatchingUp && routes.chain().isRelayed(item.entry(), item.queuedAtNanos());
-            PullAttempt attempt = new PullAttempt(parts, item, candidates, isRelayed);
+        for (int i = 0; i < items.size(); i++) {
+            Item item = items.get(i);
+            PullAttempt attempt = new PullAttempt(parts, item, routes.get(i));
             if (attempts.isEmpty()
                     || Objects.equals(attempt.peer(), attempts.get(0).peer())) {
                 attempts.add(attempt);
@@ -161,10 +148,6 @@ final class PullWorker {
      * could be acknowledged on the strength of a damaged copy.
      */
     private void fetchToHold(List<Item> items, boolean isInRequest) throws InterruptedException {
-        FileEntry first = items.get(0).entry();
-        if (routes != null && !isInRequest && PullQueue.isSmall(first)) {
-            routes.chain().relaysBatch(first.originNodeId());
-        }
         List<Result> intact = new ArrayList<>();
         List<Item> missing = new ArrayList<>();
         for (Item item : items) {
@@ -179,13 +162,17 @@ final class PullWorker {
     }
 
     private List<PullAttempt> attemptsToHold(List<Item> items, boolean isInRequest) {
-        HoldRouter.Route route = routes != null && isInRequest
-                ? routes.holds().route(items.stream().map(Item::entry).toList())
-                : null;
+        Purpose purpose = isInRequest ? Purpose.HOLD_AT_ONCE : Purpose.QUEUED_HOLD;
+        Iterator<Route> routes = planner.plan(items.stream()
+                        .map(item -> new Wanted(
+                                item.entry(),
+                                purpose,
+                                item.queuedAtNanos(),
+                                List.of(item.entry().originNodeId())))
+                        .toList())
+                .iterator();
         return items.stream()
-                .map(item -> route != null
-                        ? new PullAttempt(parts, item, route)
-                        : new PullAttempt(parts, item, List.of(item.entry().originNodeId()), !isInRequest))
+                .map(item -> new PullAttempt(parts, item, routes.next()))
                 .toList();
     }
 

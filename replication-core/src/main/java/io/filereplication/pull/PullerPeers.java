@@ -4,6 +4,7 @@ import io.filereplication.Internal;
 import io.filereplication.Membership;
 import io.filereplication.PeerResolver;
 import io.filereplication.fetch.Fetcher;
+import io.filereplication.fetch.RoutePlanner;
 import io.filereplication.fetch.Routes;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
@@ -34,5 +35,9 @@ public record PullerPeers(
         Objects.requireNonNull(fetcher, "fetcher");
         Objects.requireNonNull(resolver, "resolver");
         Objects.requireNonNull(membership, "membership");
+    }
+
+    RoutePlanner planner() {
+        return routes == null ? RoutePlanner.RESOLVER_ONLY : routes;
     }
 }

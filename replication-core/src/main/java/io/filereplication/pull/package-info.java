@@ -9,7 +9,7 @@
  *   any thread       Puller, HoldRequests, PinnedFiles           post events
  *   the Owner        Pulls (Pull, PullQueue), RemovalQueue,      change state, and never block
  *                    ScanSchedule, CatchUpScan, Readiness
- *   workers          PullWorker (PullAttempt, Relaying),         get a value, do I/O, post a value back
+ *   workers          PullWorker (PullAttempt),                   get a value, do I/O, post a value back
  *                    PublishWorker, ScanPass, Scrub
  * </pre>
  *

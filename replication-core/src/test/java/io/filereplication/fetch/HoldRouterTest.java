@@ -1,6 +1,7 @@
 package io.filereplication.fetch;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
@@ -9,7 +10,6 @@ import io.filereplication.Lsn;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
-import io.filereplication.fetch.HoldRouter.Route;
 import io.filereplication.time.ManualScheduler;
 import java.time.Duration;
 import java.time.Instant;
@@ -17,6 +17,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -28,12 +29,17 @@ final class HoldRouterTest {
     private static final NodeId SELF = NodeId.of("n3");
     private static final int KIB = 1 << 10;
     private static final int SIZE = 256 * KIB;
+    private static final FileEntry FILE = files(1, SIZE).get(0);
 
     private final ManualScheduler time = new ManualScheduler();
     private final PeerHealth health = new PeerHealth(time);
     private final Membership group = () -> Set.of(ORIGIN, RELAY, SELF);
     /** This node hashes 1 GB per second. */
-    private final HoldRouter router = new HoldRouter(new Chain(SELF, group, health, time), group, time, () -> 1);
+    private final HoldRouter router =
+            new HoldRouter(new Chain(SELF, group, health, time), group, health, this::probe, time, () -> 1);
+
+    private int roundTripMillis;
+    private int probes;
 
     @Test
     void holdsOfUpTo128KibAndHoldsOfTinyFilesAreNotRelayed() {
@@ -83,11 +89,11 @@ final class HoldRouterTest {
 
     @Test
     void bytesArriveQuicklyOnlyIfAMeasuredFetchWouldBringThemWithinASecond() {
-        assertThat(router.arrivesQuickly(ORIGIN, SIZE)).isFalse();
+        assertThat(router.arrivesQuickly(FILE, SIZE)).isFalse();
 
         countRelayed(1, 200, 0);
-        assertThat(router.arrivesQuickly(ORIGIN, 4L * SIZE)).isTrue();
-        assertThat(router.arrivesQuickly(ORIGIN, 6L * SIZE)).isFalse();
+        assertThat(router.arrivesQuickly(FILE, 4L * SIZE)).isTrue();
+        assertThat(router.arrivesQuickly(FILE, 6L * SIZE)).isFalse();
     }
 
     @Test
@@ -100,31 +106,31 @@ final class HoldRouterTest {
     @Test
     void afterAnOverdueRelayAFetchOfUpToTwoSecondsCountsAsQuick() {
         countRelayed(1, 300, 0);
-        nextRoute().onOverdue();
+        nextRoute().reroute();
 
-        assertThat(router.arrivesQuickly(ORIGIN, 6L * SIZE)).isTrue();
-        assertThat(router.arrivesQuickly(ORIGIN, 7L * SIZE)).isFalse();
+        assertThat(router.arrivesQuickly(FILE, 6L * SIZE)).isTrue();
+        assertThat(router.arrivesQuickly(FILE, 7L * SIZE)).isFalse();
     }
 
     @ParameterizedTest
-    @CsvSource({"2, 200", "100, 400", "500, 900", "2000, 1000"})
+    @CsvSource({"3, 200", "100, 400", "500, 900", "2000, 1000"})
     void theTimeoutOfARelayDependsOnTheDurationOfADirectFetch(int directMillis, int timeoutMillis) {
         countRelayed(1, directMillis, 0);
-        Route route = nextRoute();
+        Route.Relayed route = nextRoute();
 
         time.advance(Duration.ofMillis(timeoutMillis - 1));
-        assertThat(route.isOverdue()).isFalse();
+        assertThat(watch(route).hasBetterSource()).isFalse();
         time.advance(Duration.ofMillis(1));
-        assertThat(route.isOverdue()).isTrue();
+        assertThat(watch(route).hasBetterSource()).isTrue();
     }
 
     @Test
     void theFetchAfterAnOverdueOneBypassesTheRelay() {
         countRelayed(1, 40, 0);
-        Route route = nextRoute();
+        Route.Relayed route = nextRoute();
         assertThat(route.peers()).containsExactly(RELAY, ORIGIN);
 
-        route.onOverdue();
+        route.reroute();
 
         assertThat(nextRoute().peers()).containsExactly(ORIGIN);
     }
@@ -137,20 +143,60 @@ final class HoldRouterTest {
         assertThat(nextRoute().peers()).containsExactly(ORIGIN);
     }
 
+    @Test
+    void aDistantOriginWithAFastLinkNeedsNoRelay() {
+        roundTripMillis = 100;
+        health.of(ORIGIN).onRoundTrip(Duration.ofMillis(100).toNanos());
+
+        assertThat(countRelayed(100, 101, 202)).isZero();
+    }
+
+    @Test
+    void aDistantRelayIsNotLateWhileItsTcpWindowGrows() {
+        roundTripMillis = 100;
+
+        assertThat(countRelayed(100, 140, 700)).isGreaterThan(95);
+        assertThat(countRelayed(100, 140, 1_500)).isLessThan(10);
+    }
+
+    @Test
+    void aSlowHandshakeDoesNotExcuseASlowRelay() {
+        roundTripMillis = 1;
+        health.of(ORIGIN).onRoundTrip(Duration.ofMillis(300).toNanos());
+
+        assertThat(countRelayed(100, 30, 120)).isLessThan(10);
+        assertThat(probes).as("one probe per second").isEqualTo(4);
+    }
+
+    private boolean probe(NodeId peer, FileEntry entry, long offset, long length, BooleanSupplier cancelled) {
+        probes++;
+        health.of(peer).onRoundTrip(Duration.ofMillis(roundTripMillis).toNanos());
+        return true;
+    }
+
+    private Route.Watch watch(Route.Relayed route) {
+        return route.watch(route.peers().get(0), 0, FILE, (delay, task) -> {
+            assertDoesNotThrow(task::run);
+            return () -> {};
+        });
+    }
+
     /** Performs fetches of the given durations, and returns how many of them have used the relay. */
     private int countRelayed(int fetches, int directMillis, int relayedMillis) {
         int relayed = 0;
         for (int i = 0; i < fetches; i++) {
-            Route route = nextRoute();
+            Route.Relayed route = nextRoute();
             boolean isRelayed = route.isRelay(RELAY);
             time.advance(Duration.ofMillis(isRelayed ? relayedMillis : directMillis));
-            route.onReceived(route.peers().get(0), SIZE);
+            try (Route.Watch watch = watch(route)) {
+                watch.received(SIZE);
+            }
             relayed += isRelayed ? 1 : 0;
         }
         return relayed;
     }
 
-    private Route nextRoute() {
+    private Route.Relayed nextRoute() {
         return Objects.requireNonNull(router.route(files(1, SIZE)));
     }
 

@@ -11,6 +11,8 @@ import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.fetch.Races.Leg;
 import io.filereplication.fetch.Races.Probe;
+import io.filereplication.fetch.RoutePlanner.Purpose;
+import io.filereplication.fetch.RoutePlanner.Wanted;
 import io.filereplication.time.ManualScheduler;
 import java.time.Duration;
 import java.time.Instant;
@@ -43,6 +45,7 @@ final class RoutesTest {
     private final ManualScheduler time = new ManualScheduler();
     private final PeerHealth health = new PeerHealth(time);
     private final Routes routes = routesOf("n5");
+    private final Races races = new Races(routes.chain(), GROUP, health, time);
     private final FileEntry file = putBy("n1");
 
     @Test
@@ -127,7 +130,7 @@ final class RoutesTest {
     void anAlternativeSourceIsProbedForTheLastFileOfABatchBeforeItsSpeedIsTested() {
         FileEntry largest = putBy("n1", MIB);
         FileEntry last = putBy("n1", 100);
-        Leg leg = routes.races().begin(largest, last, id("n4"), 0, 0);
+        Leg leg = races.begin(largest, last, id("n4"), 0, 0);
         leg.received(100);
 
         assertThat(review(leg, 2 * MIB))
@@ -329,14 +332,38 @@ final class RoutesTest {
     }
 
     @Test
+    void aNodeStopsWaitingForARelayThatIsMovedBehindItInTheChain() {
+        Route.Relayed route = (Route.Relayed) plan(file, Purpose.NEW_ENTRY, ids("n1"));
+        assertThat(route.peers()).isEqualTo(ids("n4 n3 n2 n1"));
+        assertThat(route.awaitsBegin(id("n4"))).isTrue();
+
+        routes.chain().arrange(Map.of("n1", "a", "n2", "a", "n3", "a", "n4", "b", "n5", "a"), any -> true);
+
+        assertThat(route.awaitsBegin(id("n4"))).isFalse();
+    }
+
+    @Test
+    void aPeerThatTimesOutInSeveralStripedFetchesLeavesTheChainForOnePause() {
+        for (int fetch = 0; fetch < 3; fetch++) {
+            Stripes stripes = Objects.requireNonNull(Stripes.of(id("n1"), ids("n4"), 100 * MIB));
+            stripes.retryAfterPause(id("n4"), health.of(id("n4")), PeerRecord.SLOW);
+        }
+        assertThat(routes.chain().relays(file)).isEqualTo(ids("n3 n2"));
+
+        time.advance(Duration.ofSeconds(4));
+        assertThat(routes.chain().relays(file)).isEqualTo(ids("n4 n3 n2"));
+    }
+
+    @Test
     void workersThatCatchUpAvoidBusyAndFailedPeers() {
         List<NodeId> candidates = ids("n1 n2 n3 n4");
         health.failed(id("n4"));
-        assertThat(routes.leastBusy().borrow(candidates, file)).isEqualTo(id("n1"));
+        assertThat(plan(file, Purpose.CATCH_UP, candidates).peers()).startsWith(id("n1"));
 
         for (NodeId next : ids("n2 n3 n2 n3")) {
-            assertThat(routes.leastBusy().borrow(candidates, file)).isEqualTo(next);
-            routes.leastBusy().giveBack(next);
+            Route route = plan(file, Purpose.CATCH_UP, candidates);
+            assertThat(route.peers()).startsWith(next);
+            route.release();
         }
     }
 
@@ -345,10 +372,10 @@ final class RoutesTest {
         List<NodeId> candidates = ids("n1 n2");
         health.lackedFile(id("n1"));
         health.responded(id("n1"));
-        assertThat(routes.leastBusy().well(candidates, file)).containsExactly(id("n2"));
+        assertThat(plan(file, Purpose.CATCH_UP, candidates).stripePeers()).containsExactly(id("n2"));
 
         time.advance(Duration.ofSeconds(1));
-        assertThat(routes.leastBusy().well(candidates, file)).isEqualTo(candidates);
+        assertThat(plan(file, Purpose.CATCH_UP, candidates).stripePeers()).isEqualTo(candidates);
     }
 
     @Test
@@ -391,17 +418,21 @@ final class RoutesTest {
     }
 
     private Leg begin(FileEntry entry, NodeId source, long position, int earlierLegs) {
-        return routes.races().begin(entry, entry, source, position, earlierLegs);
+        return races.begin(entry, entry, source, position, earlierLegs);
     }
 
     /** Reports a pull of {@code entry} to the chain, and returns true if the file is relayed. */
     private boolean isRelayed(FileEntry entry) {
-        routes.chain().pulls(entry, time.nanoTime());
-        return routes.chain().isRelayed(entry, time.nanoTime());
+        return plan(entry, Purpose.NEW_ENTRY, ids("n1")) instanceof Route.Relayed;
+    }
+
+    private Route plan(FileEntry entry, Purpose purpose, List<NodeId> candidates) {
+        return routes.plan(List.of(new Wanted(entry, purpose, time.nanoTime(), candidates)))
+                .get(0);
     }
 
     private Routes routesOf(String self) {
-        return Routes.of(id(self), GROUP, health, (peer, entry, offset, length, isDecided) -> false, time);
+        return new Routes(id(self), GROUP, health, (peer, entry, offset, length, isDecided) -> false, time);
     }
 
     private static FileEntry putBy(String origin) {

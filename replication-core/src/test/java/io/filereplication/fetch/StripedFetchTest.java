@@ -189,6 +189,7 @@ final class StripedFetchTest extends FetchFixture {
                 credentials,
                 network,
                 FetchConfig.defaults(),
+                health,
                 new Random(1),
                 NodeLog.of(ME, credentials.group(), scheduler));
     }
