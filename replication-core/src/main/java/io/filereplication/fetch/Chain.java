@@ -41,14 +41,14 @@ public final class Chain {
      * How long this node waits for a relay to start receiving a file. The members learn of a file at slightly different
      * times.
      */
-    private static final Duration GRACE = Duration.ofSeconds(1);
+    static final Duration GRACE = Duration.ofSeconds(1);
     /**
      * Replaces {@link #GRACE} for a relay that recently did not start a file in time, for example because its filter
      * excludes the file.
      */
     private static final Duration SHORT_GRACE = Duration.ofMillis(50);
     /** The longest wait for a relay that is sending other files, and so may have this file in its queue. */
-    private static final Duration MAX_GRACE = Duration.ofSeconds(10);
+    static final Duration MAX_GRACE = Duration.ofSeconds(10);
     /**
      * For this long after a batch, small files of the same origin also use the chain, because the files of a batch are
      * registered a few at a time.
@@ -73,28 +73,18 @@ public final class Chain {
     private final Membership membership;
     private final PeerHealth health;
     private final Ticker ticker;
-    private final PerMember<Link> links;
     private volatile Map<String, String> sites = Map.of();
     private Predicate<NodeId> mayRelay = any -> true;
 
     Chain(NodeId self, Membership membership, PeerHealth health, Ticker ticker) {
         this.self = self;
         this.membership = membership;
-        this.links = new PerMember<>(membership, Link::new);
         this.health = health;
         this.ticker = ticker;
     }
 
-    /** The recent traffic of one peer, as a relay and as an origin. */
-    private final class Link {
-        /** When the peer last sent bytes of a relayed file. */
-        long sentNanos = ticker.nanoTime();
-        /**
-         * How long the peer gets to begin a file, after it last sent bytes. On a slow link, a busy relay is silent for
-         * seconds.
-         */
-        final SilenceLimit grace = new SilenceLimit(GRACE, MAX_GRACE);
-
+    /** The recent small files of one origin. */
+    static final class Batch {
         boolean hadBatch;
         /** A small file from this origin belongs to the origin's last batch if it was queued before this time. */
         long batchUntil;
@@ -104,8 +94,6 @@ public final class Chain {
         long countedBytes;
 
         long countUntil;
-
-        long absentUntil = sentNanos;
     }
 
     boolean isFuture(long nanos) {
@@ -129,9 +117,9 @@ public final class Chain {
 
     /** Records that a batch of small files of {@code origin} is on its way along the chain. */
     synchronized void relaysBatch(NodeId origin) {
-        Link link = links.of(origin);
-        link.hadBatch = true;
-        link.batchUntil = ticker.nanoTime() + BATCH_WINDOW_NANOS;
+        Batch batch = health.of(origin).batch;
+        batch.hadBatch = true;
+        batch.batchUntil = ticker.nanoTime() + BATCH_WINDOW_NANOS;
     }
 
     /**
@@ -152,13 +140,13 @@ public final class Chain {
     }
 
     private void countEntry(FileEntry entry, long queuedNanos) {
-        Link link = links.of(entry.originNodeId());
-        if (link.countedBytes == 0 || queuedNanos - link.countUntil >= 0) {
-            link.countUntil = queuedNanos + BATCH_WINDOW_NANOS;
-            link.countedBytes = 0;
+        Batch batch = health.of(entry.originNodeId()).batch;
+        if (batch.countedBytes == 0 || queuedNanos - batch.countUntil >= 0) {
+            batch.countUntil = queuedNanos + BATCH_WINDOW_NANOS;
+            batch.countedBytes = 0;
         }
-        link.countedBytes += entry.sizeBytes();
-        if (isRelayed(link.countedBytes)) {
+        batch.countedBytes += entry.sizeBytes();
+        if (isRelayed(batch.countedBytes)) {
             relaysBatch(entry.originNodeId());
         }
     }
@@ -168,8 +156,8 @@ public final class Chain {
      * that they take the same way.
      */
     synchronized boolean isRelayed(FileEntry entry, long queuedNanos) {
-        Link link = links.of(entry.originNodeId());
-        return isRelayed(entry.sizeBytes()) || (link.hadBatch && queuedNanos - link.batchUntil < 0);
+        Batch batch = health.of(entry.originNodeId()).batch;
+        return isRelayed(entry.sizeBytes()) || (batch.hadBatch && queuedNanos - batch.batchUntil < 0);
     }
 
     /**
@@ -230,20 +218,20 @@ public final class Chain {
      * when a relay first reported the file as missing.
      */
     public synchronized Duration grace(NodeId relay, long begunNanos) {
-        Link link = links.of(relay);
-        if (isFuture(link.absentUntil)) {
+        PeerRecord record = health.of(relay);
+        if (isFuture(record.absentUntil)) {
             return SHORT_GRACE;
         }
         Duration grace =
-                Duration.ofNanos(link.grace.nanos(ticker.nanoTime()) + Math.max(0, link.sentNanos - begunNanos));
+                Duration.ofNanos(record.grace.nanos(ticker.nanoTime()) + Math.max(0, record.sentNanos() - begunNanos));
         return grace.compareTo(MAX_GRACE) < 0 ? grace : MAX_GRACE;
     }
 
     /** Records that {@code relay} lacked a file after its {@link #grace}. */
     synchronized void didNotBegin(NodeId relay) {
-        Link link = links.of(relay);
-        if (!isFuture(link.absentUntil)) {
-            link.absentUntil = ticker.nanoTime() + PeerRecord.MAX_PAUSE;
+        PeerRecord record = health.of(relay);
+        if (!isFuture(record.absentUntil)) {
+            record.absentUntil = ticker.nanoTime() + PeerRecord.MAX_PAUSE;
         }
     }
 
@@ -254,25 +242,10 @@ public final class Chain {
     }
 
     /**
-     * Records that {@code source} has just sent bytes of a relayed file, in a fetch that began at {@code begunNanos}.
-     */
-    synchronized void sent(NodeId source, long begunNanos) {
-        Link link = links.of(source);
-        long now = ticker.nanoTime();
-        link.grace.waited(Math.min(now - begunNanos, now - link.sentNanos), now);
-        link.sentNanos = now;
-    }
-
-    /**
      * Records how long a prefetch has waited for a chunk from {@code source}, which adapts the {@link #grace}. When a
      * relay changes from its prefetch to its pull, it reports the file as missing until its next chunk arrives.
      */
     public synchronized void prefetched(NodeId source, long waitedNanos) {
-        links.of(source).grace.waited(waitedNanos, ticker.nanoTime());
-    }
-
-    /** The time at which {@code source} last sent bytes of a relayed file. */
-    synchronized long sentNanos(NodeId source) {
-        return links.of(source).sentNanos;
+        health.of(source).grace.waited(waitedNanos, ticker.nanoTime());
     }
 }

@@ -1,7 +1,6 @@
 package io.filereplication.fetch;
 
 import io.filereplication.FileEntry;
-import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.time.Ticker;
@@ -67,24 +66,17 @@ final class HoldRouter {
     private final PeerProbe probes;
     private final Ticker ticker;
     private final DoubleSupplier hashTimer;
-    private final PerMember<Schedule> schedules;
     /** The fastest measurement so far, because cold code and other threads can only slow hashing down. */
     private double hashNanosPerByte = Double.MAX_VALUE;
 
     /** {@code hashTimer} measures the nanoseconds that this node needs to hash one byte. */
-    HoldRouter(
-            Chain chain,
-            Membership membership,
-            PeerHealth health,
-            PeerProbe probes,
-            Ticker ticker,
-            DoubleSupplier hashTimer) {
+    HoldRouter(Chain chain, PeerHealth health, PeerProbe probes, Ticker ticker, DoubleSupplier hashTimer) {
+
         this.chain = chain;
         this.health = health;
         this.probes = probes;
         this.ticker = ticker;
         this.hashTimer = hashTimer;
-        this.schedules = new PerMember<>(membership, Schedule::new);
     }
 
     static double timeHash(Ticker ticker) {
@@ -95,11 +87,10 @@ final class HoldRouter {
     }
 
     /** Decides which fetches of the files of one origin are direct. */
-    private final class Schedule {
+    static final class Schedule {
         /** The duration of the last relayed fetch that was in time; 0 before the first one. */
         long lastRelayedNanos;
 
-        long nextProbeNanos = ticker.nanoTime();
         int measurementInterval = FIRST_MEASUREMENT_INTERVAL;
         int relayedSinceMeasurement;
         /** The number of fetches for which the network still counts as fast. */
@@ -153,7 +144,7 @@ final class HoldRouter {
             List<NodeId> relays = chain.relays(files.get(0));
             originId = files.get(0).originNodeId();
             origin = health.of(originId);
-            schedule = schedules.of(originId);
+            schedule = origin.holds;
             hops = relays.size() + 1;
             relay = hops > 1 && schedule.chooseRelay(origin, health.of(relays.get(0)), hops) ? relays.get(0) : null;
             bytes = files.stream().mapToLong(FileEntry::sizeBytes).sum();
@@ -217,21 +208,11 @@ final class HoldRouter {
                 /** Measures the round trip after a fetch, when the fewest bytes are queued before the response. */
                 @Override
                 public void close() {
-                    if (hops > 1 && receivedBytes == bytes && takeProbeTurn()) {
+                    if (hops > 1 && receivedBytes == bytes && origin.takeProbeTurn()) {
                         workers.runAfter(Duration.ZERO, () -> probes.sends(originId, last, 0, 0, () -> false));
                     }
                 }
             };
-        }
-
-        private boolean takeProbeTurn() {
-            synchronized (HoldRouter.this) {
-                boolean isDue = !chain.isFuture(schedule.nextProbeNanos);
-                if (isDue) {
-                    schedule.nextProbeNanos = ticker.nanoTime() + Races.REVIEW_INTERVAL.toNanos();
-                }
-                return isDue;
-            }
         }
 
         private void onComplete(long elapsedNanos) {

@@ -28,13 +28,15 @@ final class PeerRecord {
 
     private long roundTrip;
     private long roundTripExpiry;
+    private long nextProbe;
+    private long sentNanos;
     private double nanosPerByte;
 
     private int penalty;
     private long pausedUntil;
     private int fetchesToSkip;
 
-    // Recent failures. Only PeerHealth uses these fields, under its own lock.
+    // Recent failures. Guarded by PeerHealth.
     PeerHealth.Condition condition = PeerHealth.Condition.WELL;
     long conditionUntil;
     long lackingUntil;
@@ -42,11 +44,25 @@ final class PeerRecord {
     @Nullable
     Long slowBytesNanos;
 
+    // The workers that catch up from the peer, and the number of the last choice that fell on it. Guarded by Routes.
+    int workers;
+    long lastChoice;
+
+    /** How long the peer gets to begin a file after its last bytes. On a slow link, it may be silent for seconds. */
+    final SilenceLimit grace = new SilenceLimit(Chain.GRACE, Chain.MAX_GRACE);
+    /** Until this time, the peer counts as a relay that does not begin its files. Guarded by {@link Chain}. */
+    long absentUntil;
+
+    // Each strategy guards its own part.
+    final Chain.Batch batch = new Chain.Batch();
+    final HoldRouter.Schedule holds = new HoldRouter.Schedule();
+    final Races.Standing standing;
+
     PeerRecord(Ticker ticker) {
+        long now = ticker.nanoTime();
         this.ticker = ticker;
-        this.roundTripExpiry = ticker.nanoTime();
-        this.pausedUntil = roundTripExpiry;
-        this.lackingUntil = roundTripExpiry;
+        this.standing = new Races.Standing(now);
+        roundTripExpiry = nextProbe = sentNanos = pausedUntil = lackingUntil = absentUntil = now;
     }
 
     /** The shortest recent round trip, because queues and cold code can only add to it; 0 before the first one. */
@@ -60,6 +76,24 @@ final class PeerRecord {
             roundTrip = nanos;
             roundTripExpiry = ticker.nanoTime() + ROUND_TRIP_LIFETIME;
         }
+    }
+
+    /** Returns true if the caller should measure the round trip, which happens at most once a second. */
+    synchronized boolean takeProbeTurn() {
+        boolean isDue = ticker.nanoTime() - nextProbe >= 0;
+        nextProbe = isDue ? ticker.nanoTime() + Races.REVIEW_INTERVAL.toNanos() : nextProbe;
+        return isDue;
+    }
+
+    /** Records that the peer has just sent bytes of a relayed file, in a fetch that began at {@code begunNanos}. */
+    synchronized void onRelayedBytes(long begunNanos) {
+        long now = ticker.nanoTime();
+        grace.waited(Math.min(now - begunNanos, now - sentNanos), now);
+        sentNanos = now;
+    }
+
+    synchronized long sentNanos() {
+        return sentNanos;
     }
 
     /** The rate at which the peer sends its own new files, without the round trip; 0 before the first fetch. */

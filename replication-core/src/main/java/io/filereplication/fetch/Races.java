@@ -1,14 +1,15 @@
 package io.filereplication.fetch;
 
 import io.filereplication.FileEntry;
-import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.PrefixDigests;
+import io.filereplication.time.Scheduler;
 import io.filereplication.time.Ticker;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -18,8 +19,7 @@ import org.jspecify.annotations.Nullable;
  * nearest one, so only the member directly after the slow relay changes its source. The rival's bytes are discarded,
  * because a trial change of the source would waste the requests in flight.
  *
- * <p>Thread-safe. Has no I/O and no threads: the caller performs each {@link Probe}. Calls the chain under its own
- * lock.
+ * <p>Thread-safe. Calls the chain under its own lock, and probes without it.
  */
 final class Races {
     /** The time between two <em>reviews</em>, the periodic checks for a faster source; see {@link Leg#review}. */
@@ -27,8 +27,6 @@ final class Races {
 
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
     private static final long SECOND = Duration.ofSeconds(1).toNanos();
-    /** The number of bytes by which a healthy relay may lag behind the member before it. */
-    private static final long HOP_BYTES = 2 * CHUNK;
     /** A rival must be this far ahead, and must send this many bytes to win. */
     private static final long RACE_BYTES = 4 * CHUNK;
     /** The rival has lost when the relay has sent this many bytes. Also the size of one request of a race. */
@@ -78,29 +76,29 @@ final class Races {
     private final Chain chain;
     private final PeerHealth health;
     private final Ticker ticker;
-    private final PerMember<Link> links;
+    private final PeerProbe probes;
 
-    Races(Chain chain, Membership membership, PeerHealth health, Ticker ticker) {
+    Races(Chain chain, PeerHealth health, PeerProbe probes, Ticker ticker) {
         this.health = health;
         this.chain = chain;
-        this.links = new PerMember<>(membership, Link::new);
+        this.probes = probes;
         this.ticker = ticker;
     }
 
     /** The reviews and races of one source, which all its transfers share. */
-    private final class Link {
+    static final class Standing {
         /** The bytes of relayed files that the peer has sent. */
-        long bytes;
+        volatile long bytes;
         /**
          * The start of the current review interval. {@link #reviewedBytes} is the value of {@link #bytes} at that time.
          */
-        long reviewedNanos = ticker.nanoTime();
+        long reviewedNanos;
 
         long reviewedBytes;
         /** The most bytes that the peer has sent in the interval of a review. */
         long bestBytes;
 
-        long nextRace = reviewedNanos;
+        long nextRace;
         long racePause = FIRST_PAUSE;
         /** The number of rivals that were probed. Selects the next one. */
         int rivalProbes;
@@ -111,25 +109,27 @@ final class Races {
          * The largest file that the peer has relayed since a rival last lost a race. A race during the fetch of a small
          * file requests this file instead, which takes fewer requests.
          */
-        @Nullable
-        FileEntry sample;
+        volatile @Nullable FileEntry sample;
 
         /** The fetch that is currently testing if another member is faster than this source; null if there is none. */
         @Nullable
         Leg racer;
 
-        void reviewed() {
-            reviewedNanos = ticker.nanoTime();
+        Standing(long now) {
+            reviewedNanos = now;
+            nextRace = now;
+        }
+
+        void raceAgainFrom(long nanos) {
+            nextRace = nanos;
+            racePause = FIRST_PAUSE;
+            rivalProbes = 0;
+        }
+
+        void reviewed(long now) {
+            reviewedNanos = now;
             reviewedBytes = bytes;
         }
-    }
-
-    private void passOver(NodeId relay) {
-        Link link = links.of(relay);
-        health.of(relay).pause(PeerRecord.SLOW);
-        link.nextRace = health.of(relay).pausedUntil();
-        link.racePause = FIRST_PAUSE;
-        link.rivalProbes = 0;
     }
 
     /**
@@ -139,261 +139,225 @@ final class Races {
      * @param position the number of bytes that are here
      * @param earlierLegs the number of legs of this transfer that a review has ended
      */
-    synchronized Leg begin(FileEntry entry, FileEntry last, NodeId source, long position, int earlierLegs) {
-        return new Leg(
-                entry, last, source, position, ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND);
-    }
-
-    /** A request that tests if {@code peer} can send a range of a file. The received bytes are discarded. */
-    record Probe(NodeId peer, FileEntry entry, long offset, long length) {}
-
-    private enum Stage {
-        IDLE,
-        /** The probe checks if a nearer relay has caught up with this node. */
-        RETURN,
-        /** The probe checks if the rival has received more of the file than this node. */
-        LEAD,
-        RACE
+    synchronized Leg begin(
+            FileEntry entry, FileEntry last, NodeId source, long position, int earlierLegs, Route.Workers workers) {
+        return new Leg(entry, last, source, position, earlierLegs, workers);
     }
 
     /**
      * The part of a transfer that comes from one source. It lasts until the fetch ends, or until a review has found a
      * better source.
      */
-    final class Leg {
+    final class Leg implements Route.Watch {
         private final FileEntry entry;
         private final FileEntry last;
         private final NodeId source;
-        private final Link link;
+        private final Standing standing;
+        private final Route.Workers workers;
         private final long noReturnBefore;
         private final long earlierPause;
         private final long begunNanos;
 
-        private long position;
+        private volatile long position;
         private long bytesAtReview;
         private long reviewNanos;
         private int reviews;
 
-        private boolean hasEnded;
-        private boolean hasNearerRelay;
+        private volatile boolean hasEnded;
+        private volatile boolean hasNearerRelay;
+        private Scheduler.Cancellable timer;
 
-        private Stage stage = Stage.IDLE;
-        /**
-         * The relays to skip if the rival wins the race: the current source, and all relays between the source and the
-         * rival in the chain.
-         */
-        private List<NodeId> challenged = List.of();
-
-        private long bytesAtRace;
-        private long raceNanos;
-        private long rivalBytes;
-
-        private Leg(FileEntry entry, FileEntry last, NodeId source, long position, long noReturnBefore) {
+        private Leg(
+                FileEntry entry, FileEntry last, NodeId source, long position, int earlierLegs, Route.Workers workers) {
             this.entry = entry;
             this.last = last;
             this.source = source;
             this.position = position;
-            this.noReturnBefore = noReturnBefore;
-            this.link = links.of(source);
+            this.noReturnBefore = ticker.nanoTime() + (SECOND << Math.min(earlierLegs, 6)) - SECOND;
+            this.workers = workers;
+            this.standing = health.of(source).standing;
             this.earlierPause = health.of(source).pausedUntil();
-            if (!chain.isFuture(chain.sentNanos(source) + MAX_GAP)) {
-                link.reviewed();
+            if (!chain.isFuture(health.of(source).sentNanos() + MAX_GAP)) {
+                standing.reviewed(ticker.nanoTime());
             }
-            this.bytesAtReview = link.reviewedBytes;
-            this.reviewNanos = link.reviewedNanos;
+            this.bytesAtReview = standing.reviewedBytes;
+            this.reviewNanos = standing.reviewedNanos;
             this.begunNanos = ticker.nanoTime();
+            // Consecutive fetches continue the same interval, because short ones would otherwise never be reviewed.
+            long delayNanos = Math.max(0, reviewNanos + REVIEW_INTERVAL.toNanos() - begunNanos);
+            this.timer = workers.runAfter(Duration.ofNanos(delayNanos), this::review);
         }
 
-        /**
-         * The time until the first check for a faster source. Consecutive fetches from one source continue the same
-         * interval, because short fetches would otherwise never be checked.
-         */
-        Duration untilFirstReview() {
-            return Duration.ofNanos(Math.max(0, reviewNanos + REVIEW_INTERVAL.toNanos() - ticker.nanoTime()));
-        }
-
-        /** Records verified bytes from the source. */
-        void received(long bytes) {
+        @Override
+        public void received(long bytes) {
             synchronized (Races.this) {
                 position += bytes;
-                link.bytes += bytes;
-                chain.sent(source, begunNanos);
+                standing.bytes += bytes;
+                health.of(source).onRelayedBytes(begunNanos);
             }
         }
 
-        /** Returns true if the transfer should end this leg and choose its source again. */
-        boolean hasBetterSource() {
-            synchronized (Races.this) {
-                boolean isPassedOver = !source.equals(entry.originNodeId())
-                        && health.of(source).pausedUntil() != earlierPause;
-                return hasNearerRelay || isPassedOver;
-            }
+        @Override
+        public boolean hasBetterSource() {
+            boolean isPassedOver =
+                    !source.equals(entry.originNodeId()) && health.of(source).pausedUntil() != earlierPause;
+            return hasNearerRelay || isPassedOver;
         }
 
-        boolean isOver() {
-            synchronized (Races.this) {
-                return hasEnded || hasBetterSource();
-            }
+        private boolean isOver() {
+            return hasEnded || hasBetterSource();
         }
 
-        void end() {
+        @Override
+        public void close() {
             synchronized (Races.this) {
                 hasEnded = true;
-                if (position >= entry.sizeBytes()
-                        && (link.sample == null || entry.sizeBytes() >= link.sample.sizeBytes())) {
-                    link.sample = entry;
+                timer.cancel();
+                if (position >= entry.sizeBytes()) {
+                    standing.sample = largestFile();
                 }
             }
         }
 
-        /**
-         * Returns the first probe of this review, or null if the source is fine. Pass the result of each probe to
-         * {@link #probed}.
-         */
-        @Nullable
-        Probe review() {
+        /** Looks for a better source: first a nearer relay that has caught up, then a rival. Blocks on the probes. */
+        void review() throws InterruptedException {
+            if (measure() && !returnsToNearerRelay()) {
+                List<NodeId> upstream = chooseRival();
+                if (!upstream.isEmpty()) {
+                    challenge(upstream.subList(0, upstream.size() - 1), upstream.get(upstream.size() - 1));
+                }
+            }
+            synchronized (Races.this) {
+                standing.racer = standing.racer == this ? null : standing.racer;
+                if (!isOver()) {
+                    timer = workers.runAfter(REVIEW_INTERVAL, this::review);
+                }
+            }
+        }
+
+        /** Ends a review interval. Returns true if a better source would be worth a probe. */
+        private boolean measure() {
             synchronized (Races.this) {
                 // Scales the bytes to one interval. A race can delay the review by seconds, which would otherwise make
                 // the source look faster.
                 double intervals = Math.max(1, (double) (ticker.nanoTime() - reviewNanos) / REVIEW_INTERVAL.toNanos());
-                long bytes = (long) ((link.bytes - bytesAtReview) / intervals);
-                bytesAtReview = link.bytes;
+                long bytes = (long) ((standing.bytes - bytesAtReview) / intervals);
+                bytesAtReview = standing.bytes;
                 reviewNanos = ticker.nanoTime();
-                link.reviewed();
+                standing.reviewed(ticker.nanoTime());
                 reviews++;
                 if (isOver()) {
-                    return null;
+                    return false;
                 }
-                if (2 * (bytes + CHUNK) < link.bestBytes) {
+                if (2 * (bytes + CHUNK) < standing.bestBytes) {
                     // The source has become much slower, so the results of earlier races are outdated.
-                    link.bestBytes = 0;
-                    link.nextRace = ticker.nanoTime();
-                    link.racePause = FIRST_PAUSE;
-                    link.rivalProbes = 0;
-                    link.reviewsUntilOtherSite = 0;
+                    standing.bestBytes = 0;
+                    standing.raceAgainFrom(ticker.nanoTime());
+                    standing.reviewsUntilOtherSite = 0;
                 }
-                link.bestBytes = Math.max(link.bestBytes, bytes);
-                if (bytes >= FAST_BYTES) {
-                    return null;
-                }
-                long size = entry.sizeBytes();
-                if (Chain.isRelayed(size)
+                standing.bestBytes = Math.max(standing.bestBytes, bytes);
+                // A race near the end would not finish in time, and would delay the last bytes for the whole chain.
+                boolean isNearlyComplete = Chain.isRelayed(entry.sizeBytes())
                         && position > RACE_BYTES
-                        && size - position <= Math.min(bytes, RACE_REQUEST_BYTES)) {
-                    // The file is nearly complete. A race would not finish in time, and would delay the last bytes for
-                    // the rest of the chain.
-                    return null;
-                }
-                Probe probe = nearerRelay();
-                return probe == null ? rival() : probe;
+                        && entry.sizeBytes() - position <= Math.min(bytes, RACE_REQUEST_BYTES);
+                return bytes < FAST_BYTES && !isNearlyComplete;
             }
         }
 
-        private @Nullable Probe nearerRelay() {
+        private boolean returnsToNearerRelay() throws InterruptedException {
             List<NodeId> relays = chain.relays(entry);
-            if (relays.isEmpty()
-                    || chain.orderFrom(entry.originNodeId()).compare(relays.get(0), source) <= 0
-                    || chain.isFuture(noReturnBefore)
-                    || entry.sizeBytes() - position < MIN_RETURN_BYTES) {
-                return null;
-            }
-            stage = Stage.RETURN;
             // A relay that shares its source with this node cannot catch up, so it may be a little behind.
-            return new Probe(relays.get(0), entry, Math.max(CHUNK, position - RACE_BYTES), 0);
+            hasNearerRelay = !relays.isEmpty()
+                    && chain.orderFrom(entry.originNodeId()).compare(relays.get(0), source) > 0
+                    && !chain.isFuture(noReturnBefore)
+                    && entry.sizeBytes() - position >= MIN_RETURN_BYTES
+                    && probes.sends(relays.get(0), entry, Math.max(CHUNK, position - RACE_BYTES), 0, this::isOver);
+            return hasNearerRelay;
         }
 
-        private @Nullable Probe rival() {
-            stage = Stage.IDLE;
-            NodeId origin = entry.originNodeId();
-            boolean isRacing = link.racer != null && !link.racer.isOver();
-            long largestFileBytes = Math.max(entry.sizeBytes(), link.sample == null ? 0 : link.sample.sizeBytes());
-            if (largestFileBytes <= Chain.TINY_BYTES
-                    || source.equals(origin)
-                    || chain.feeds(source, origin)
-                    || isRacing
-                    || chain.isFuture(link.nextRace)) {
-                return null;
-            }
-            Comparator<NodeId> order = chain.orderFrom(origin);
-            List<NodeId> upstream = new ArrayList<>(List.of(source));
-            chain.relays(entry).stream()
-                    .filter(relay -> order.compare(relay, source) < 0)
-                    .forEach(upstream::add);
-            if (chain.isOriginUsable(entry)) {
-                upstream.add(origin);
-            }
-            if (upstream.size() == 1 || (chain.isAtAnotherSite(upstream.get(1)) && --link.reviewsUntilOtherSite > 0)) {
-                return null;
-            }
-            int probes = ++link.rivalProbes;
-            int farRivals = upstream.size() - 2;
-            int distance = farRivals > 0 && probes % FAR_PROBE_INTERVAL == 0
-                    ? 2 + Math.floorMod(probes / FAR_PROBE_INTERVAL - 1, farRivals)
-                    : 1;
-            challenged = upstream.subList(0, distance);
-            link.racer = this;
-            stage = Stage.LEAD;
-            long lead = RACE_BYTES + (distance - 1) * HOP_BYTES;
-            return new Probe(
-                    upstream.get(distance), last, Math.min(last.sizeBytes(), position - position % CHUNK + lead), 0);
-        }
-
-        /** Returns true if the result of the running probe no longer matters. */
-        boolean isProbeDecided() {
+        /** Returns the members of the chain from the source back to the rival, or nothing if no race is due. */
+        private List<NodeId> chooseRival() {
             synchronized (Races.this) {
-                return isOver() || (stage == Stage.RACE && link.bytes - bytesAtRace >= RACE_REQUEST_BYTES);
+                NodeId origin = entry.originNodeId();
+                boolean isRacing = standing.racer != null && !standing.racer.isOver();
+                if (largestFile().sizeBytes() <= Chain.TINY_BYTES
+                        || source.equals(origin)
+                        || chain.feeds(source, origin)
+                        || isRacing
+                        || isOver()
+                        || chain.isFuture(standing.nextRace)) {
+                    return List.of();
+                }
+                Comparator<NodeId> order = chain.orderFrom(origin);
+                List<NodeId> upstream = new ArrayList<>(List.of(source));
+                chain.relays(entry).stream()
+                        .filter(relay -> order.compare(relay, source) < 0)
+                        .forEach(upstream::add);
+                if (chain.isOriginUsable(entry)) {
+                    upstream.add(origin);
+                }
+                if (upstream.size() == 1
+                        || (chain.isAtAnotherSite(upstream.get(1)) && --standing.reviewsUntilOtherSite > 0)) {
+                    return List.of();
+                }
+                int turn = ++standing.rivalProbes;
+                int farRivals = upstream.size() - 2;
+                int distance = farRivals > 0 && turn % FAR_PROBE_INTERVAL == 0
+                        ? 2 + Math.floorMod(turn / FAR_PROBE_INTERVAL - 1, farRivals)
+                        : 1;
+                standing.racer = this;
+                return upstream.subList(0, distance + 1);
             }
         }
 
-        /** Takes the result of a probe, and returns the next probe of this review, or null. */
-        @Nullable
-        Probe probed(Probe probe, boolean wasSent) {
-            synchronized (Races.this) {
-                boolean isOpen = wasSent && !isProbeDecided();
-                if (stage == Stage.RETURN) {
-                    hasNearerRelay = isOpen;
-                    return isOver() ? null : rival();
-                }
-                boolean awaitsFirstChunk = reviews <= FIRST_CHUNK_REVIEWS && link.bytes == 0;
-                if (stage == Stage.LEAD && isOpen && !awaitsFirstChunk) {
-                    stage = Stage.RACE;
-                    link.reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
-                    bytesAtRace = link.bytes;
-                    raceNanos = ticker.nanoTime();
-                    rivalBytes = 0;
-                    if (!Chain.isRelayed(entry.sizeBytes())) {
-                        FileEntry sample = link.sample != null && link.sample.sizeBytes() > entry.sizeBytes()
-                                ? link.sample
-                                : entry;
-                        return new Probe(probe.peer(), sample, 0, Math.min(RACE_REQUEST_BYTES, sample.sizeBytes()));
-                    }
-                    long offset = Math.max(0, probe.offset() - probe.offset() % CHUNK - RACE_REQUEST_BYTES);
-                    return new Probe(
-                            probe.peer(), entry, offset, Math.min(RACE_REQUEST_BYTES, probe.offset() - offset));
-                }
-                if (stage == Stage.RACE && isOpen) {
-                    rivalBytes += probe.length();
-                    if (rivalBytes < RACE_BYTES) {
-                        return probe;
-                    }
-                    challenged.forEach(Races.this::passOver);
-                } else if (stage == Stage.RACE && hasEnded && rivalBytes > 2 * (link.bytes - bytesAtRace)) {
-                    // The fetch has ended before the race was decided. The rival was much faster, so the next fetch may
-                    // start another race without a pause.
-                    link.nextRace = ticker.nanoTime();
-                } else if (stage == Stage.RACE) {
-                    link.sample = null;
-                    long raceDurationNanos = ticker.nanoTime() - raceNanos;
-                    link.nextRace = ticker.nanoTime()
-                            + Math.max(
-                                    link.racePause,
-                                    Math.min(PeerRecord.MAX_PAUSE, RACE_PAUSE_FACTOR * raceDurationNanos));
-                    link.racePause = Math.min(2 * link.racePause, MAX_RACE_PAUSE);
-                }
-                link.racer = null;
-                stage = Stage.IDLE;
-                return null;
+        /** Races {@code rival} if it is ahead of this node. If it wins, all {@code relays} are paused. */
+        private void challenge(List<NodeId> relays, NodeId rival) throws InterruptedException {
+            // A healthy relay may lag one request behind the member before it.
+            long lead = RACE_BYTES + (relays.size() - 1) * RACE_REQUEST_BYTES;
+            long end = Math.min(last.sizeBytes(), position / CHUNK * CHUNK + lead);
+            boolean isAhead = probes.sends(rival, last, end, 0, this::isOver);
+            if (!isAhead || isOver() || (reviews <= FIRST_CHUNK_REVIEWS && standing.bytes == 0)) {
+                return;
             }
+            boolean isLarge = Chain.isRelayed(entry.sizeBytes());
+            FileEntry file = isLarge ? entry : largestFile();
+            long offset = isLarge ? Math.max(0, end - end % CHUNK - RACE_REQUEST_BYTES) : 0;
+            long length = Math.min(RACE_REQUEST_BYTES, isLarge ? end - offset : file.sizeBytes());
+
+            long startNanos = ticker.nanoTime();
+            long bytesBefore = standing.bytes;
+            BooleanSupplier isDecided = () -> isOver() || standing.bytes - bytesBefore >= RACE_REQUEST_BYTES;
+            long rivalBytes = 0;
+            while (rivalBytes < RACE_BYTES
+                    && probes.sends(rival, file, offset, length, isDecided)
+                    && !isDecided.getAsBoolean()) {
+                rivalBytes += length;
+            }
+            endRace(relays, rivalBytes, standing.bytes - bytesBefore, ticker.nanoTime() - startNanos);
+        }
+
+        private void endRace(List<NodeId> relays, long rivalBytes, long sourceBytes, long raceNanos) {
+            synchronized (Races.this) {
+                standing.reviewsUntilOtherSite = OTHER_SITE_REVIEWS;
+                if (rivalBytes >= RACE_BYTES) {
+                    for (NodeId relay : relays) {
+                        PeerRecord loser = health.of(relay);
+                        loser.pause(PeerRecord.SLOW);
+                        loser.standing.raceAgainFrom(loser.pausedUntil());
+                    }
+                } else if (!hasEnded || rivalBytes <= 2 * sourceBytes) {
+                    // No pause follows if the fetch has ended first and the rival was much faster.
+                    long pause = Math.min(PeerRecord.MAX_PAUSE, RACE_PAUSE_FACTOR * raceNanos);
+                    standing.sample = null;
+                    standing.nextRace = ticker.nanoTime() + Math.max(standing.racePause, pause);
+                    standing.racePause = Math.min(2 * standing.racePause, MAX_RACE_PAUSE);
+                }
+            }
+        }
+
+        private FileEntry largestFile() {
+            FileEntry sample = standing.sample;
+            return sample != null && sample.sizeBytes() > entry.sizeBytes() ? sample : entry;
         }
     }
 }

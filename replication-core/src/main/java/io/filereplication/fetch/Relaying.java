@@ -2,21 +2,16 @@ package io.filereplication.fetch;
 
 import io.filereplication.FileEntry;
 import io.filereplication.NodeId;
-import io.filereplication.time.Scheduler;
 import io.filereplication.time.Ticker;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The route of a file along its {@link Chain}. Waits for a relay to begin, and performs the probes of the
- * {@link Races}.
- */
+/** The route of a file along its {@link Chain}. Waits for a relay to begin, and lets the {@link Races} review it. */
 final class Relaying implements Route.Relayed {
     private final Chain chain;
     private final Races races;
-    private final PeerProbe probes;
     private final Ticker ticker;
     private final FileEntry entry;
     private final List<NodeId> candidates;
@@ -31,10 +26,9 @@ final class Relaying implements Route.Relayed {
 
     private int legs;
 
-    Relaying(Chain chain, Races races, PeerProbe probes, Ticker ticker, RoutePlanner.Wanted file) {
+    Relaying(Chain chain, Races races, Ticker ticker, RoutePlanner.Wanted file) {
         this.chain = chain;
         this.races = races;
-        this.probes = probes;
         this.ticker = ticker;
         this.entry = file.entry();
         this.candidates = file.candidates();
@@ -83,56 +77,11 @@ final class Relaying implements Route.Relayed {
 
     @Override
     public Watch watch(NodeId source, long position, FileEntry last, Workers workers) {
-        return new Review(races.begin(entry, last, source, position, legs), workers);
+        return races.begin(entry, last, source, position, legs, workers);
     }
 
     @Override
     public void reroute() {
         legs++;
-    }
-
-    /** Checks periodically during one fetch if another member would be a better source. */
-    private final class Review implements Watch {
-        private final Races.Leg leg;
-        private final Workers workers;
-        private volatile Scheduler.Cancellable timer;
-
-        Review(Races.Leg leg, Workers workers) {
-            this.leg = leg;
-            this.workers = workers;
-            this.timer = workers.runAfter(leg.untilFirstReview(), this::run);
-        }
-
-        @Override
-        public void received(long bytes) {
-            leg.received(bytes);
-        }
-
-        @Override
-        public boolean hasBetterSource() {
-            return leg.hasBetterSource();
-        }
-
-        private void run() throws InterruptedException {
-            Races.Probe probe = leg.review();
-            while (probe != null) {
-                boolean wasSent = false;
-                try {
-                    wasSent = probes.sends(
-                            probe.peer(), probe.entry(), probe.offset(), probe.length(), leg::isProbeDecided);
-                } finally {
-                    probe = leg.probed(probe, wasSent);
-                }
-            }
-            if (!leg.isOver()) {
-                timer = workers.runAfter(Races.REVIEW_INTERVAL, this::run);
-            }
-        }
-
-        @Override
-        public void close() {
-            leg.end();
-            timer.cancel();
-        }
     }
 }

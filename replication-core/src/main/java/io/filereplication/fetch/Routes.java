@@ -13,29 +13,19 @@ import org.jspecify.annotations.Nullable;
 /** The {@link RoutePlanner} with all strategies. */
 public final class Routes implements RoutePlanner {
     private final PeerHealth health;
-    private final PeerProbe probes;
     private final Ticker ticker;
     private final Chain chain;
     private final Races races;
     private final HoldRouter holds;
-    private final PerMember<Load> loads;
     private long choices;
-
-    /** The workers that catch up from one peer, and the number of the last choice that fell on it. */
-    private static final class Load {
-        int workers;
-        long lastChoice;
-    }
 
     /** Creates the planner of the node {@code self}. */
     public Routes(NodeId self, Membership membership, PeerHealth health, PeerProbe probes, Ticker ticker) {
         this.health = health;
-        this.probes = probes;
         this.ticker = ticker;
         this.chain = new Chain(self, membership, health, ticker);
-        this.races = new Races(chain, membership, health, ticker);
-        this.holds = new HoldRouter(chain, membership, health, probes, ticker, () -> HoldRouter.timeHash(ticker));
-        this.loads = new PerMember<>(membership, Load::new);
+        this.races = new Races(chain, health, probes, ticker);
+        this.holds = new HoldRouter(chain, health, probes, ticker, () -> HoldRouter.timeHash(ticker));
     }
 
     public Chain chain() {
@@ -55,7 +45,7 @@ public final class Routes implements RoutePlanner {
             if (file.purpose() == Purpose.CATCH_UP) {
                 routes.add(catchUp(file, leastBusy, routes.isEmpty()));
             } else if (chain.isRelayed(file.entry(), file.queuedNanos())) {
-                routes.add(new Relaying(chain, races, probes, ticker, file));
+                routes.add(new Relaying(chain, races, ticker, file));
             } else {
                 routes.add(file::candidates);
             }
@@ -100,17 +90,17 @@ public final class Routes implements RoutePlanner {
     /** Returns null if no peer is healthy. A slow peer keeps its worker longer, so faster peers send more files. */
     private synchronized @Nullable NodeId borrowLeastBusy(Wanted file) {
         NodeId best = likelyHolders(file).stream()
-                .min(Comparator.comparingInt((NodeId peer) -> loads.of(peer).workers)
-                        .thenComparingLong(peer -> loads.of(peer).lastChoice))
+                .min(Comparator.comparingInt((NodeId peer) -> health.of(peer).workers)
+                        .thenComparingLong(peer -> health.of(peer).lastChoice))
                 .orElse(null);
         if (best != null) {
-            loads.of(best).workers++;
-            loads.of(best).lastChoice = ++choices;
+            health.of(best).workers++;
+            health.of(best).lastChoice = ++choices;
         }
         return best;
     }
 
     private synchronized void giveBack(NodeId peer) {
-        loads.of(peer).workers = Math.max(0, loads.of(peer).workers - 1);
+        health.of(peer).workers = Math.max(0, health.of(peer).workers - 1);
     }
 }

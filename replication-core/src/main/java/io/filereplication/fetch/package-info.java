@@ -1,8 +1,7 @@
 /**
  * The client side of the wire protocol: fetches the bytes of a file version from a peer, and replicates new files to a
  * quorum ({@link io.filereplication.fetch.WriteQuorum}). {@link io.filereplication.fetch.Fetcher} is the port that the
- * puller calls.
- * {@link io.filereplication.fetch.FetchException} says why a fetch failed.
+ * puller calls. {@link io.filereplication.fetch.FetchException} says why a fetch failed.
  * {@link io.filereplication.fetch.AuthenticatedFetcher} fetches over authenticated sessions and a
  * {@link io.filereplication.fetch.PeerTransport}.
  *

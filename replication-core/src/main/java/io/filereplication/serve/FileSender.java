@@ -162,7 +162,7 @@ final class FileSender {
             counters.sent(peer, length);
             at += length;
         }
-        counters.file(peer);
+        counters.file(peer, wanted);
         return null;
     }
 
@@ -191,7 +191,7 @@ final class FileSender {
             counters.sent(peer, length);
             at += length;
         }
-        counters.file(peer);
+        counters.file(peer, wanted);
         return null;
     }
 

@@ -3,6 +3,7 @@ package io.filereplication.serve;
 import io.filereplication.NodeId;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.RefusalCode;
+import io.filereplication.wire.WantedRange;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -70,9 +71,12 @@ final class ServeCounters {
         of(member).bytes.add(count);
     }
 
-    void file(NodeId member) {
-        files.increment();
-        of(member).files.increment();
+    /** A probe for zero bytes of a file does not count. */
+    void file(NodeId member, WantedRange sent) {
+        if (sent.length() > 0 || sent.sizeBytes() == 0) {
+            files.increment();
+            of(member).files.increment();
+        }
     }
 
     private OfPeer of(NodeId member) {

@@ -36,7 +36,7 @@ final class HoldRouterTest {
     private final Membership group = () -> Set.of(ORIGIN, RELAY, SELF);
     /** This node hashes 1 GB per second. */
     private final HoldRouter router =
-            new HoldRouter(new Chain(SELF, group, health, time), group, health, this::probe, time, () -> 1);
+            new HoldRouter(new Chain(SELF, group, health, time), health, this::probe, time, () -> 1);
 
     private int roundTripMillis;
     private int probes;

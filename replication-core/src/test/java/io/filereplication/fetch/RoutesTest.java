@@ -1,6 +1,7 @@
 package io.filereplication.fetch;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
@@ -10,10 +11,10 @@ import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.Sha256;
 import io.filereplication.fetch.Races.Leg;
-import io.filereplication.fetch.Races.Probe;
 import io.filereplication.fetch.RoutePlanner.Purpose;
 import io.filereplication.fetch.RoutePlanner.Wanted;
 import io.filereplication.time.ManualScheduler;
+import io.filereplication.time.Scheduler;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -21,10 +22,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 /** The voters are n1 to n5, and the listeners are a1 and z1. */
@@ -45,8 +47,13 @@ final class RoutesTest {
     private final ManualScheduler time = new ManualScheduler();
     private final PeerHealth health = new PeerHealth(time);
     private final Routes routes = routesOf("n5");
-    private final Races races = new Races(routes.chain(), GROUP, health, time);
+    private final Races races = new Races(routes.chain(), health, this::probe, time);
     private final FileEntry file = putBy("n1");
+    private final List<Probe> probes = new ArrayList<>();
+    private Predicate<Probe> isSent = probe -> true;
+    private Duration untilReview = Duration.ZERO;
+
+    private record Probe(NodeId peer, FileEntry entry, long offset, long length) {}
 
     @Test
     void theChainBeginsAtTheOriginAndEndsWithTheListeners() {
@@ -130,7 +137,7 @@ final class RoutesTest {
     void anAlternativeSourceIsProbedForTheLastFileOfABatchBeforeItsSpeedIsTested() {
         FileEntry largest = putBy("n1", MIB);
         FileEntry last = putBy("n1", 100);
-        Leg leg = races.begin(largest, last, id("n4"), 0, 0);
+        Leg leg = races.begin(largest, last, id("n4"), 0, 0, this::schedule);
         leg.received(100);
 
         assertThat(review(leg, 2 * MIB))
@@ -185,7 +192,7 @@ final class RoutesTest {
         FileEntry larger = putBy("n1", MIB);
         Leg earlier = begin(larger, id("n4"), 0, 0);
         earlier.received(MIB);
-        earlier.end();
+        earlier.close();
 
         Leg leg = begin(tiny, id("n4"), 0, 0);
         assertThat(review(leg, 0)).hasSize(5).endsWith(new Probe(id("n3"), larger, 0, MIB));
@@ -239,7 +246,7 @@ final class RoutesTest {
         Leg earlier = begin(file, id("n4"), 0, 0);
         earlier.received(10 * MIB);
         review(earlier, 2 * MIB);
-        earlier.end();
+        earlier.close();
         time.advance(Duration.ofSeconds(1));
 
         Leg leg = begin(file, id("n4"), 0, 0);
@@ -280,7 +287,7 @@ final class RoutesTest {
     void aRelayIsNotSpeedTestedIfEarlierShortFetchesShowVeryHighThroughput() {
         assertThat(List.of(shortLeg(150 * MIB), shortLeg(150 * MIB))).containsExactly(1_000L, 600L);
 
-        assertThat(begin(file, id("n4"), 0, 0).review()).isNull();
+        assertThat(reviewNow(begin(file, id("n4"), 0, 0), probe -> true)).isEmpty();
     }
 
     /**
@@ -289,10 +296,10 @@ final class RoutesTest {
      */
     private long shortLeg(long bytes) {
         Leg leg = begin(file, id("n4"), 0, 0);
-        long dueMillis = leg.untilFirstReview().toMillis();
+        long dueMillis = untilReview.toMillis();
         time.advance(Duration.ofMillis(400));
         leg.received(bytes);
-        leg.end();
+        leg.close();
         return dueMillis;
     }
 
@@ -309,9 +316,7 @@ final class RoutesTest {
         Leg leg = withoutFirstChunk("n4");
         List<NodeId> rivals = new ArrayList<>();
         for (int i = 0; i < 13; i++) {
-            Probe probe = Objects.requireNonNull(leg.review());
-            rivals.add(probe.peer());
-            assertThat(leg.probed(probe, false)).isNull();
+            reviewNow(leg, probe -> false).forEach(probe -> rivals.add(probe.peer()));
         }
         assertThat(rivals).isEqualTo(ids("n3 n3 n3 n3 n3 n2 n3 n3 n3 n3 n3 n3 n3"));
 
@@ -409,16 +414,32 @@ final class RoutesTest {
      */
     private List<Probe> review(Leg leg, long bytes) {
         time.advance(Races.REVIEW_INTERVAL);
-        List<Probe> probes = new ArrayList<>();
-        for (@Nullable Probe probe = leg.review(); probe != null; probe = leg.probed(probe, true)) {
-            probes.add(probe);
+        return reviewNow(leg, probe -> {
             leg.received(probe.length() == 0 ? 0 : bytes);
-        }
-        return probes;
+            return true;
+        });
+    }
+
+    private List<Probe> reviewNow(Leg leg, Predicate<Probe> responses) {
+        isSent = responses;
+        probes.clear();
+        assertDoesNotThrow(leg::review);
+        return List.copyOf(probes);
+    }
+
+    private boolean probe(NodeId peer, FileEntry entry, long offset, long length, BooleanSupplier cancelled) {
+        Probe probe = new Probe(peer, entry, offset, length);
+        probes.add(probe);
+        return isSent.test(probe);
+    }
+
+    private Scheduler.Cancellable schedule(Duration delay, Route.Task review) {
+        untilReview = delay;
+        return () -> {};
     }
 
     private Leg begin(FileEntry entry, NodeId source, long position, int earlierLegs) {
-        return races.begin(entry, entry, source, position, earlierLegs);
+        return races.begin(entry, entry, source, position, earlierLegs, this::schedule);
     }
 
     /** Reports a pull of {@code entry} to the chain, and returns true if the file is relayed. */
