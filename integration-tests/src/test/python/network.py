@@ -1,10 +1,11 @@
-"""Runs three real nodes in network namespaces, breaks their network, and watches what S3 writers experience.
+"""Runs real nodes in network namespaces, breaks their network, and watches what writers experience.
 
-Usage: network.py faults   FR [FAULT...]   checks the two promises below under each fault; see FAULTS
+Usage: network.py faults   FR SEED...      searches combinations of slow, lossy and broken links; see network_search.py
+       network.py firewall FR [FAULT...]   checks the two promises below under each fault; see FAULTS
        network.py failover FR...           measures the pause of writes when the leader is lost; several builds take turns
        network.py overload FR              starves, overloads and partitions the nodes, and checks that they recover
 
-FR is the path of bin/fr. Two paths with a comma give the second build to n3. Needs root, iproute2 and nftables; overload also needs the
+FR is the path of bin/fr. Two paths with a comma give the second build to n3. Needs root, iproute2, nftables and gcc; overload also needs the
 cgroup controller cpu. The program runs in new namespaces, so its links, rules and processes end with it, and it can reach no other host.
 
 The promises: whenever a quorum can reach each other in both directions, a put on each of them succeeds within BOUND seconds. Whenever
@@ -29,6 +30,9 @@ import threading
 import time
 from datetime import datetime
 from pathlib import Path
+
+sys.dont_write_bytecode = True
+import network_search
 
 RAFT, DATA, HTTP, S3 = 6001, 6002, 6003, 6004
 NODES = (1, 2, 3)
@@ -228,7 +232,12 @@ FAULTS = {
 }
 
 
-def faults(builds, *names):
+def faults(builds, *seeds):
+    failed = network_search.search(builds, seeds or [str(int(time.time()))])
+    require(not failed, f"see the episodes {' '.join(failed)}")
+
+
+def firewall(builds, *names):
     with contextlib.ExitStack() as stack:
         group = Group(stack, builds)
         for name in names or FAULTS:
@@ -383,21 +392,27 @@ def overload(builds):
         require(min(shares[6:]) >= 0.9, "the rate is not back at 90 % within 30 s")
 
 
+def create_switch():
+    commands_of_switch = ["link add name switch0 up type bridge", f"address add {address(100)}/24 dev switch0"]
+    run("ip", "-batch", "-", text="\n".join(commands_of_switch))
+    for node in NODES:
+        run("ip", "netns", "add", f"n{node}")
+        run("ip", "link", "add", f"port{node}", "up", "master", "switch0", "type", "veth", "peer", "name", "eth0", "netns", f"n{node}")
+        run("ip", "-n", f"n{node}", "-batch", "-", text=f"link set lo up\nlink set eth0 up\naddress add {address(node)}/24 dev eth0")
+
+
 def main():
-    commands = {"faults": faults, "failover": failover, "overload": overload}
-    if len(sys.argv) < 3 or sys.argv[1] not in commands or (sys.argv[1] == "faults" and not set(sys.argv[3:]) <= set(FAULTS)):
+    commands = {"faults": faults, "firewall": firewall, "failover": failover, "overload": overload}
+    if len(sys.argv) < 3 or sys.argv[1] not in commands or (sys.argv[1] == "firewall" and not set(sys.argv[3:]) <= set(FAULTS)):
         sys.exit(f"{__doc__}\nThe faults: {', '.join(FAULTS)}")
     if os.getpid() != 1 or os.environ.get("HAS_NAMESPACES") != "yes":
         os.execvpe("unshare", ["unshare", "--net", "--mount", "--pid", "--kill-child", "--mount-proc", sys.executable, *sys.argv],
                    os.environ | {"HAS_NAMESPACES": "yes"})
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     run("mount", "-t", "tmpfs", "none", "/run")
-    commands_of_switch = ["link set lo up", "link add name switch0 up type bridge", f"address add {address(100)}/24 dev switch0"]
-    run("ip", "-batch", "-", text="\n".join(commands_of_switch))
-    for node in NODES:
-        run("ip", "netns", "add", f"n{node}")
-        run("ip", "link", "add", f"port{node}", "up", "master", "switch0", "type", "veth", "peer", "name", "eth0", "netns", f"n{node}")
-        run("ip", "-n", f"n{node}", "-batch", "-", text=f"link set lo up\nlink set eth0 up\naddress add {address(node)}/24 dev eth0")
+    run("ip", "link", "set", "lo", "up")
+    if sys.argv[1] != "faults":
+        create_switch()
     try:
         commands[sys.argv[1]](*sys.argv[2:])
     except Violation as violation:

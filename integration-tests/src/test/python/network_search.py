@@ -1,0 +1,353 @@
+"""The seeded search of `network.py faults`. docs/internals/campaigns.md explains its three rules.
+
+A seed starts three voters and a listener on the network of wire.c, and takes them through several episodes. It fixes the conditions and the
+files of each episode, but not the timing, the lost packets or the winners of elections.
+"""
+
+import concurrent.futures
+import contextlib
+import dataclasses
+import json
+import math
+import os
+import random
+import re
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+SOURCES = Path(__file__).resolve().parents[2]
+RAFT, DATA = 6001, 6002
+VOTERS, LISTENER = (1, 2, 3), 4
+MEMBERS = (*VOTERS, LISTENER)
+ANY = 0
+EPISODES = 4
+JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+# The number and the size of the files that one member writes in one change.
+TREES = [(1, 1024), (1, 1024), (60, 100), (300, 10), (1, 200_000)]
+# The status may lag behind the network, so a wrong claim counts only if this many samples in a row have it.
+WRONG_SAMPLES = 3
+
+
+def run(*words):
+    return subprocess.run([str(word) for word in words], text=True, check=True, stdout=subprocess.PIPE, timeout=300).stdout
+
+
+def holds_by(deadline, condition):
+    while not condition():
+        if time.time() > deadline:
+            return False
+        time.sleep(1)
+    return time.time() <= deadline
+
+
+def inside(member):
+    return ["nsenter", f"--net=/run/netns/n{member}"]
+
+
+@dataclasses.dataclass
+class Rule:
+    """A rule of wire.c."""
+    source: int = ANY
+    target: int = ANY
+    port: int = ANY
+    mbit: float = 0
+    delay_ms: float = 0
+    loss_percent: float = 0
+    mtu: int = 0
+
+    def both_ways(self):
+        return [self, dataclasses.replace(self, source=self.target, target=self.source)]
+
+
+@dataclasses.dataclass
+class Limits:
+    """The worst conditions of a seed."""
+    mbit: float
+    round_trip: float
+    loss_percent: float
+
+    def election_timeout(self):
+        """The rule of docs/operations.md. A full link has the queue of wire.c's rules in both directions."""
+        loaded_round_trip = self.round_trip + (0.6 if self.mbit < 10 else 0)
+        return 1 + 3 * loaded_round_trip + 0.4 * self.loss_percent
+
+    def rsync_seconds(self, trees):
+        """Estimates the copies to the three other members. Under loss, TCP's rate follows the formula of Mathis et al."""
+        rate = self.mbit * 1e6 / 8
+        if self.loss_percent and self.round_trip:
+            rate = min(rate, 3 * 1448 * 1.22 / (self.round_trip * math.sqrt(self.loss_percent / 100)))
+        return 6 * self.round_trip + 3 * sum(count * (size + 100) for count, size in trees) / rate
+
+
+class Wire:
+    def __init__(self, home):
+        run("gcc", "-O2", "-o", home / "wire", SOURCES / "test/c/wire.c")
+        self.process = subprocess.Popen(
+            ["nice", "-n", "-10", home / "wire", "--rules", str(len(MEMBERS)), "1000", "0", "0"], stdin=subprocess.PIPE, text=True)
+        holds_by(time.time() + 30, lambda: f"w{MEMBERS[-1]}" in run("ip", "link"))
+        for member in MEMBERS:
+            run("ip", "netns", "add", f"n{member}")
+            run("ip", "link", "set", f"w{member}", "netns", f"n{member}", "name", "eth0")
+            for command in ("link set lo up", "link set eth0 up", f"address add 10.77.0.{member}/24 dev eth0",
+                            "route change 10.77.0.0/24 dev eth0 congctl cubic"):
+                run("ip", "-n", f"n{member}", *command.split())
+
+    def apply(self, rules):
+        print("clear", *(" ".join(map(str, dataclasses.astuple(rule))) for rule in rules), sep="\n", file=self.process.stdin, flush=True)
+
+
+def connections(member):
+    """Returns the received bytes of each connection that `member` has opened, by its own port, the peer and the peer's port."""
+    found = re.findall(r"10\.77\.0\.\d\]?:(\d+) +\S*10\.77\.0\.(\d)\]?:(\d+) .*bytes_received:(\d+)", run(*inside(member), "ss", "-tinOH"))
+    return {(int(own), int(peer), int(port)): int(count) for own, peer, port, count in found if int(port) in (RAFT, DATA)}
+
+
+class Commands:
+    """Runs the commands of fr in one CommandServer, because a JVM for each would starve the members."""
+
+    def __init__(self, home, jar):
+        self.classes = home / "classes"
+        package = "java/io/filereplication/cluster"
+        run("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-d", self.classes, "-cp", jar, "-sourcepath", SOURCES / "main/java",
+            SOURCES / "main" / package / "CommandServer.java", SOURCES / "test" / package / "EmbeddedServerMain.java")
+        self.process = subprocess.Popen(
+            [*JAVA, "-cp", f"{jar}:{self.classes}", "io.filereplication.cluster.CommandServer"], stdout=subprocess.PIPE, text=True)
+        self.port, self.password = self.process.stdout.readline().split()
+
+    def run(self, *arguments):
+        """Returns true on success, and the output."""
+        with tempfile.NamedTemporaryFile("r") as output, socket.create_connection(("127.0.0.1", self.port), 300) as server:
+            words = [self.password, "/dev/null", output.name, output.name, *arguments]
+            server.sendall("".join(f"{word}\0" for word in [len(words), *words]).encode())
+            return server.makefile().read() == "0\n", output.read()
+
+
+class Cluster:
+    def __init__(self, home, commands, jars, is_embedded, election_timeout):
+        self.home, self.commands, self.jars, self.is_embedded = home, commands, jars, is_embedded
+        self.processes = {}
+        home.mkdir()
+        commands.run("secret", "generate", home / "secret")
+        for member in MEMBERS:
+            directory = home / f"n{member}"
+            directory.mkdir(0o700)
+            shutil.copy(home / "secret", directory)
+            listed = MEMBERS if is_embedded or member == LISTENER else VOTERS
+            settings = {"node.id": f"n{member}", "node.peers": ",".join(f"n{each}=10.77.0.{each}:{RAFT}:{DATA}" for each in listed),
+                        "raft.server.rpc.timeout.min": f"{election_timeout * 1000:.0f}ms",
+                        "raft.server.rpc.timeout.max": f"{election_timeout * 2000:.0f}ms"}
+            if member == LISTENER:
+                settings |= {"node.role": "listener", "node.join": "true"}
+            (directory / ("server.properties" if is_embedded else "node.properties")).write_text(
+                "".join(f"{key}={value}\n" for key, value in settings.items()))
+            self.start(member)
+
+    def start(self, member):
+        program = ["io.filereplication.cluster.EmbeddedServerMain"] if self.is_embedded else ["io.filereplication.cli.Main", "node", "--dir"]
+        jar = self.jars[-1 if member == VOTERS[-1] else 0]
+        with open(self.home / f"n{member}.log", "ab") as log:
+            self.processes[member] = subprocess.Popen(
+                [*inside(member), *JAVA, "-cp", f"{jar}:{self.commands.classes}", *program, self.home / f"n{member}"], stdout=log, stderr=log)
+
+    def kill(self, member):
+        self.processes[member].kill()
+        self.processes[member].wait()
+
+    def close(self):
+        for member in self.processes:
+            self.kill(member)
+
+    def command(self, member, *words):
+        return self.commands.run(*words, "--dir", self.home / f"n{member}")
+
+    def statuses(self, member, *options):
+        """Returns the status of each member as `member` sees it, or nothing while it is down."""
+        succeeded, output = self.command(member, "status", "--json", *options)
+        return {int(each["id"][1:]): each for each in json.loads(output)["members"]} if succeeded else {}
+
+    def status(self, member):
+        return self.statuses(member, "--local").get(member, {})
+
+    def is_ready(self, member, index):
+        status = self.status(member)
+        return status.get("fully_caught_up") and status["caught_up_index"] >= index
+
+    def is_well(self):
+        return all(self.is_ready(member, 0) for member in MEMBERS) and self.command(1, "status", "--check")[0]
+
+
+class Episode:
+    """One combination of conditions, under which each voter writes one tree."""
+
+    def __init__(self, name, cluster, limits):
+        self.name, self.cluster, self.limits = name, cluster, limits
+        self.random = random.Random(name)
+        self.violations = []
+        self.rules = []
+        self.cut_off = None
+        self.is_over = False
+        # The seed chooses among roles, because it cannot choose the leader.
+        self.roles = sorted(MEMBERS, key=lambda member: cluster.status(member).get("role") != "leader")
+        self.trees = {voter: self.random.choice(TREES) for voter in self.roles[:3]}
+        self.returning = self.random.choice([None] * 6 + self.roles[1:])
+        self.bound = 30 + 3 * limits.rsync_seconds(self.trees.values())
+        self.slow_down_links()
+        self.fault = self.random.choice([lambda: "no further fault", self.break_links, self.break_links, self.break_connections])()
+
+    def log(self, text):
+        print(time.strftime("%T"), f"{self.name}: {text}", flush=True)
+
+    def violated(self, text):
+        self.violations.append(text)
+        self.log(f"VIOLATION of {text}")
+
+    def slow_down_links(self):
+        for position, member in enumerate(self.roles):
+            self.rules += Rule(member, mbit=self.limits.mbit * self.random.choice([1, 1, 4, 100])).both_ways()
+            for other in self.roles[:position]:
+                self.rules += Rule(member, other, delay_ms=500 * self.limits.round_trip * self.random.choice([1, 1, 0.2]),
+                                   loss_percent=self.limits.loss_percent * self.random.choice([1, 1, 0])).both_ways()
+
+    def break_links(self):
+        """Drops the large packets, or all packets, between one voter and one or all other members."""
+        victim = self.random.choice(self.roles[:1] * 2 + self.roles[:3])
+        other = self.random.choice([ANY, ANY, *(voter for voter in self.roles[:3] if voter != victim)])
+        damage = self.random.choice([{"mtu": 1400}, {"mtu": 1400}, {"mtu": 576}, {"loss_percent": 100}])
+        outbound, inbound = Rule(victim, other, self.random.choice([ANY, ANY, RAFT, DATA]), **damage).both_ways()
+        broken = self.random.choice([[outbound, inbound], [outbound], [inbound]])
+        self.rules += broken
+        self.cut_off = victim if other == ANY else None
+        return f"{damage} on " + ", ".join(f"{rule.source or '*'}->{rule.target or '*'}:{rule.port or '*'}" for rule in broken)
+
+    def break_connections(self):
+        """Damages some of the open connections. New ones work."""
+        share = self.random.choice([0.3, 0.6, 1])
+        damages = [{"loss_percent": 100}, {"loss_percent": 100}, {"mtu": 1400}, {"mbit": self.limits.mbit}]
+        for member in self.roles:
+            for port, peer, _ in connections(member):
+                if self.random.random() < share:
+                    self.rules += Rule(member, peer, port, **self.random.choice(damages)).both_ways()
+        return f"{share:.0%} of the connections damaged"
+
+    def write(self, member, directory, tree, deadline):
+        """Repeats a failed change, as a client would. Returns true if it has succeeded in time."""
+        count, size = tree
+        source = self.cluster.home / "sources" / self.name / directory
+        source.mkdir(parents=True)
+        for number in range(count):
+            (source / f"part-{number:05}.parquet").write_bytes(os.urandom(size))
+
+        def attempt():
+            succeeded, output = self.cluster.command(member, "sync", source, f"{self.name}/{directory}/")
+            if not succeeded and member != self.cut_off:
+                self.log(f"n{member} says: {output.strip()[-400:]}")
+            return succeeded or self.is_over
+
+        return holds_by(deadline, attempt)
+
+    def unreachable(self, member):
+        """Yields the source, the target and the port of each connection that the status on `member` calls impossible."""
+        for other, status in self.cluster.statuses(member).items():
+            for problem in status["problem_details"]:
+                if problem["code"] == "member_silent" and "heard" not in problem["facts"]:
+                    yield from ((member, other, port) for port in (RAFT, DATA))
+                elif problem["code"] == "port_blocked" and other == member:
+                    peer = int(problem["facts"]["members"][1:])
+                    ends = (peer, member) if "of this node" in problem["sentence"] else (member, peer)
+                    yield from ((*ends, port) for port, name in ((RAFT, "Raft port"), (DATA, "data port")) if name in problem["sentence"])
+
+    def watch_status(self, member):
+        """Compares the status with the kernel's counters. Only a connection that outlasts the samples counts, so a failing handshake does not."""
+        streaks = {}
+        while not self.is_over:
+            earlier, streaks = streaks, {}
+            for source, target, port in set(self.unreachable(member)):
+                for connection, received in connections(source).items():
+                    if connection[1:] == (target, port):
+                        length, before = earlier.get((source, connection), (0, received))
+                        length = length + 1 if received > before else 0
+                        streaks[source, connection] = length, received
+                        if length == WRONG_SAMPLES:
+                            self.violated(f"rule 3: n{source} gets bytes from n{target}:{port}, but n{member} says\n{self.describe(member)}")
+                            return
+            time.sleep(3)
+
+    def describe(self, member):
+        return self.cluster.command(member, "status")[1][:2000]
+
+    def check_writes(self, pool):
+        deadline = time.time() + self.bound
+        writes = {voter: pool.submit(self.write, voter, f"n{voter}", tree, deadline) for voter, tree in self.trees.items()}
+        writes.pop(self.cut_off, None)
+        done, _ = concurrent.futures.wait(writes.values(), self.bound)
+        for voter, write in writes.items():
+            if write not in done or not write.result():
+                self.violated(f"rule 1: n{voter} has not written\n{self.describe(voter)}")
+
+    def check_readiness(self):
+        deadline = time.time() + self.bound
+        index = max(self.cluster.status(voter).get("applied_index", 0) for voter in VOTERS if voter != self.cut_off)
+        for member in MEMBERS:
+            if member != self.cut_off and not holds_by(deadline, lambda: self.cluster.is_ready(member, index)):
+                self.violated(f"rule 2: n{member} is not ready with the files up to index {index}\n{self.describe(member)}")
+                return
+
+    def term(self):
+        return max(self.cluster.status(voter).get("term", 0) for voter in VOTERS)
+
+    def run(self, wire):
+        self.log(f"n{self.roles[0]} leads; {self.fault}; returning: {self.returning}; trees: {self.trees}; bound: {self.bound:.0f} s")
+        if self.returning:
+            self.cluster.kill(self.returning)
+            if not self.write(self.roles[0], "missed", (20, 1024), time.time() + self.bound):
+                self.violated("rule 1: the leader has not written while one member was down")
+        term = self.term()
+        wire.apply(self.rules)
+        if self.returning:
+            self.cluster.start(self.returning)
+            holds_by(time.time() + 60, lambda: self.cluster.status(self.returning))
+        with concurrent.futures.ThreadPoolExecutor(2 * len(MEMBERS)) as pool:
+            watchers = [pool.submit(self.watch_status, member) for member in MEMBERS]
+            try:
+                begin = time.time()
+                self.check_writes(pool)
+                written = time.time()
+                if not self.violations:
+                    self.check_readiness()
+                self.log(f"writes {written - begin:.0f} s, readiness {time.time() - written:.0f} s more, {self.term() - term} new terms")
+            finally:
+                self.is_over = True
+                wire.apply([])
+        for watcher in watchers:
+            watcher.result()
+        if not holds_by(time.time() + self.bound, self.cluster.is_well):
+            self.violated(f"rule 2: the group is not healthy after the repair\n{self.describe(1)}")
+        return not self.violations
+
+
+def search(builds, seeds):
+    """Returns the episodes that have violated a rule. A seed such as "7.2" runs only that episode."""
+    os.environ["LC_ALL"] = "C.UTF-8"
+    jars = [Path(fr).resolve().parents[1] / "lib/file-replication.jar" for fr in builds.split(",")]
+    home = Path(tempfile.mkdtemp())
+    print("The members' directories and logs are in", home, flush=True)
+    wire, commands = Wire(home), Commands(home, jars[0])
+    failed = []
+    for selection in seeds:
+        seed, _, only = selection.partition(".")
+        choose = random.Random(seed).choice
+        limits = Limits(choose([0.256, 1, 4, 100]), choose([0, 0.04, 0.2, 0.6]), choose([0, 0, 1, 5]))
+        is_embedded = int(seed) % 2 == 1
+        print(f"seed {seed}: {'embedded' if is_embedded else 'stand-alone'}, {limits}, election timeout {limits.election_timeout():.1f} s", flush=True)
+        with contextlib.closing(Cluster(home / selection, commands, jars, is_embedded, limits.election_timeout())) as cluster:
+            if not holds_by(time.time() + 180, cluster.is_well):
+                raise TimeoutError(f"The group has not started: {cluster.command(1, 'status')[1]}")
+            names = [selection] if only else [f"{seed}.{number}" for number in range(EPISODES)]
+            failed += [name for name in names if not Episode(name, cluster, limits).run(wire)]
+    if not failed:
+        shutil.rmtree(home)
+    return failed
