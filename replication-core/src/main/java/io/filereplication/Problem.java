@@ -70,6 +70,7 @@ public record Problem(Code code, Map<String, String> facts, String sentence) {
         CALLBACKS_STALLED("callbacks-get-no-thread"),
         APPLICATION_GROUP_CLOSED("ratis-has-closed-the-group-of-the-application"),
         EARLIER_FILES("a-server-has-files-of-an-earlier-group"),
+        ENTRIES_BLOCKED("a-member-gets-no-log-entries"),
         /**
          * The problem is the application's own, or its member has release 0.3.0 or older, or a code that this build
          * does not know.

@@ -30,6 +30,7 @@ import org.jspecify.annotations.Nullable;
  * bytes from the server. An {@link Outage} hits all connections while it lasts. Tests may change both at any time.
  */
 public final class FaultyProxy implements AutoCloseable {
+    private static final int LARGE_REQUEST_BYTES = 4_096;
     private static final int BUFFER_BYTES = 16 * 1024;
     private static final int SMALL_RECEIVE_BUFFER_BYTES = 64 * 1024;
     /** Writes the bytes that {@link Fault#DELAY} holds back. */
@@ -47,6 +48,8 @@ public final class FaultyProxy implements AutoCloseable {
     private Set<Outage> outages = Set.of();
     private volatile Fault fault = Fault.NONE;
     private volatile long afterBytes;
+    private volatile boolean dropsLargeRequests;
+    private volatile long requestNanosPerByte;
     private volatile int connectionsLeft;
     private volatile Callable<Boolean> mayReset = () -> true;
 
@@ -137,6 +140,16 @@ public final class FaultyProxy implements AutoCloseable {
      */
     void forget(String text) {
         links.forEach(link -> link.fatalText = text);
+    }
+
+    /** Stalls each connection as soon as its client sends several packets at once, like a link with a wrong MTU. */
+    void dropLargeRequests(boolean drops) {
+        dropsLargeRequests = drops;
+    }
+
+    /** Limits the rate of each connection towards the server. */
+    void limitRequests(int bytesPerSecond) {
+        requestNanosPerByte = TimeUnit.SECONDS.toNanos(1) / bytesPerSecond;
     }
 
     /** Number of connections that had a fault. */
@@ -268,6 +281,8 @@ public final class FaultyProxy implements AutoCloseable {
                     if (fromServerSide) {
                         passed.addAndGet(count);
                         meet(buffer, count);
+                    } else if (dropsLargeRequests && count >= LARGE_REQUEST_BYTES) {
+                        met = Fault.STALL;
                     } else if (fatalText != null
                             && met == Fault.NONE
                             && new String(buffer, 0, count, StandardCharsets.ISO_8859_1).contains(fatalText)) {
@@ -282,6 +297,11 @@ public final class FaultyProxy implements AutoCloseable {
                         closing.await();
                     }
                     awaitPassage(this, fromServerSide);
+                    if (!fromServerSide
+                            && requestNanosPerByte > 0
+                            && closing.await(count * requestNanosPerByte, TimeUnit.NANOSECONDS)) {
+                        return;
+                    }
                     int bytes = count;
                     if (fromServerSide && fault == Fault.DELAY) {
                         // Reads no further bytes before these are written, so the proxy is slow but buffers little.

@@ -3,6 +3,7 @@ package io.filereplication.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.Attributes;
+import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.Problem;
 import io.filereplication.Problem.Code;
@@ -15,11 +16,14 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.StateMachine;
+import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -113,8 +117,8 @@ class ProgressIT {
                 () -> sick.leads(cluster.id()) && sick.node().group().fullyCaughtUp());
     }
 
-    @Test
-    void connectionsThatAFirewallHasForgottenAreReplaced() throws Exception {
+    /** Starts the members with a proxy in front of each Raft port. */
+    private List<FaultyProxy> startBehindProxies(int priorityOfFirst) throws Exception {
         List<FaultyProxy> firewall = new ArrayList<>();
         for (Member member : cluster.members()) {
             firewall.add(closer.add(new FaultyProxy(member.peer().getAddress(), false)));
@@ -122,7 +126,66 @@ class ProgressIT {
         List<RaftPeer> peers = cluster.members().stream().map(Member::peer).toList();
         start(peer -> RaftPeer.newBuilder(peer)
                 .setAddress(firewall.get(peers.indexOf(peer)).address())
+                .setPriority(peer.equals(peers.get(0)) ? priorityOfFirst : 0)
                 .build());
+        return firewall;
+    }
+
+    /** Starts a change whose log entry has about this size. */
+    private static CompletableFuture<?> commitLargeEntry(Member member, int kilobytes) throws Exception {
+        FileChange change = member.node().files().change();
+        for (int i = 0; i < kilobytes; i++) {
+            change.delete(FilePath.of(i + ("/" + "x".repeat(249)).repeat(4)));
+        }
+        return change.commitAsync();
+    }
+
+    private static List<String> withoutEntries(Member member) {
+        return status(member).problemDetails().stream()
+                .filter(problem -> problem.code() == Code.ENTRIES_BLOCKED)
+                .map(problem -> problem.facts().get("to"))
+                .toList();
+    }
+
+    @Test
+    void aLeaderWhoseLargePacketsAreDroppedGivesWayAlthoughItHasTheHighestPriority() throws Exception {
+        List<FaultyProxy> toFollowers = startBehindProxies(1).subList(1, 3);
+        Member sick = cluster.member(1);
+        cluster.await("n1 leads", () -> sick.leads(cluster.id()));
+
+        toFollowers.forEach(port -> port.dropLargeRequests(true));
+        var unused = commitLargeEntry(sick, 12);
+        cluster.await("n1 names the followers", () -> withoutEntries(sick).equals(List.of("n2", "n3")));
+        put(cluster.member(2), "second");
+        put(cluster.member(3), "third");
+
+        assertThat(sick.leads(cluster.id())).isFalse();
+        cluster.await(
+                "n2 reports it too", () -> withoutEntries(cluster.member(2)).contains("n2"));
+        toFollowers.forEach(port -> port.dropLargeRequests(false));
+        cluster.await(
+                "n1 leads again",
+                () -> sick.leads(cluster.id()) && withoutEntries(sick).isEmpty());
+    }
+
+    @Test
+    void anEntryThatTakesLongOnASlowLinkCausesNoElection() throws Exception {
+        RaftServerConfigKeys.Rpc.setTimeoutMin(cluster.properties, TimeDuration.valueOf(4, TimeUnit.SECONDS));
+        RaftServerConfigKeys.Rpc.setTimeoutMax(cluster.properties, TimeDuration.valueOf(5, TimeUnit.SECONDS));
+        List<FaultyProxy> links = startBehindProxies(0);
+        Member leader = cluster.leader();
+        long term = status(leader).term();
+
+        // The entry takes 14 s, and exceeds gRPC's window.
+        links.forEach(link -> link.limitRequests(250_000));
+        commitLargeEntry(leader, 3_500).get(TestCluster.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+
+        assertThat(status(leader).term()).isEqualTo(term);
+    }
+
+    @Test
+    void connectionsThatAFirewallHasForgottenAreReplaced() throws Exception {
+        List<FaultyProxy> firewall = startBehindProxies(0);
 
         // Only the connections for log entries carry the path.
         firewall.forEach(port -> port.forget("after-idle-time"));

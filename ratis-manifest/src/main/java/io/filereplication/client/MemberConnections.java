@@ -19,6 +19,7 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
@@ -36,6 +37,7 @@ import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.ClientCall;
@@ -58,6 +60,9 @@ import org.jspecify.annotations.Nullable;
  * later request, because a new stream costs more than a small request. After timeouts, a connection is replaced at
  * growing intervals, because a TLS handshake on a starved machine takes longer than a request may. Requests on the old
  * connection may finish.
+ *
+ * <p>Large requests get more time, and a further connection for each type of request. On a link that is slow or drops
+ * large packets, they would otherwise hold up the small ones, and the server would look unreachable.
  *
  * <p>A connection on which another server replies, or whose name has moved to another address, is replaced too. The
  * caller still gets the reply, because a joining node may know a member by a former id.
@@ -84,6 +89,14 @@ public final class MemberConnections implements AutoCloseable {
 
     private static final int MAX_IDLE_STREAMS = 8;
 
+    private static final int LARGE_REQUEST_BYTES = 8_192;
+    /** The additional time for a large request. Grows with each timeout, until a reply comes. */
+    private static final Backoff SENDING_TIME = new Backoff(Duration.ofSeconds(8), Duration.ofMinutes(5));
+    /** Limits that time by the size of the request. */
+    private static final int MIN_BYTES_PER_SECOND = 2_000;
+
+    private static final String COMMON_LANE = "";
+
     private final RaftProperties properties;
     private final Parameters parameters;
     private final TimeDuration timeout;
@@ -92,7 +105,7 @@ public final class MemberConnections implements AutoCloseable {
     private final Executor worker;
     private final Ticker time;
 
-    /** By id and address. */
+    /** By id, address and lane. */
     private final Map<String, Connection> connections = new ConcurrentHashMap<>();
 
     private volatile boolean isClosed;
@@ -121,17 +134,19 @@ public final class MemberConnections implements AutoCloseable {
 
     /** Sends the request once. Does not wait for the peer. */
     CompletableFuture<RaftClientReply> send(RaftPeer peer, RaftClientRequest request) {
-        return sendTo(peer, Service.CLIENT, connection -> connection.send(request));
+        boolean isLarge = request.getMessage() != null && request.getMessage().size() >= LARGE_REQUEST_BYTES;
+        String lane = isLarge ? "/" + request.getType().getTypeCase() : COMMON_LANE;
+        return sendTo(peer, Service.CLIENT, lane, connection -> connection.send(request));
     }
 
     /** Sends the request once. Does not wait for the peer. */
     <Q, R> CompletableFuture<R> send(RaftPeer peer, AdminCall<Q, R> call, TimeDuration limit) {
-        return sendTo(peer, Service.ADMIN, connection -> connection.send(call, limit));
+        return sendTo(peer, Service.ADMIN, COMMON_LANE, connection -> connection.send(call, limit));
     }
 
     /** Calls a method of the plugin beside Ratis's client service. Does not wait for the peer. */
     <Q, R> CompletableFuture<R> call(RaftPeer peer, MethodDescriptor<Q, R> method, Q message) {
-        return connect(services.preferred(peer), Service.CLIENT)
+        return connect(services.preferred(peer), Service.CLIENT, COMMON_LANE)
                 .thenCompose(connection -> connection.call(method, message, timeout));
     }
 
@@ -146,23 +161,29 @@ public final class MemberConnections implements AutoCloseable {
     }
 
     private <R> CompletableFuture<R> sendTo(
-            RaftPeer peer, Service service, Function<Connection, CompletableFuture<R>> sender) {
-        return connect(services.preferred(peer), service)
+            RaftPeer peer, Service service, String lane, Function<Connection, CompletableFuture<R>> sender) {
+        return connect(services.preferred(peer), service, lane)
                 .thenCompose(sender)
                 .exceptionallyCompose(failure -> ServiceAddresses.isElsewhere(failure)
-                        ? connect(peer, service).thenCompose(sender)
+                        ? connect(peer, service, lane).thenCompose(sender)
                         : CompletableFuture.failedFuture(failure));
     }
 
-    private CompletableFuture<Connection> connect(RaftPeer peer, Service service) {
+    private CompletableFuture<Connection> connect(RaftPeer peer, Service service, String lane) {
         Connection connection =
-                connections.computeIfAbsent(key(peer, service), absent -> new Connection(peer, service));
+                connections.computeIfAbsent(key(peer, service) + lane, absent -> new Connection(peer, service));
         if (isClosed) {
             closeUnused();
             return CompletableFuture.failedFuture(new IOException("The connections of this server are closed"));
         }
         connection.usedNanos = time.nanoTime();
         return connection.nextAttempt().thenApply(now -> connection);
+    }
+
+    /** Returns true if a reply from {@code peer} has arrived within {@code recent}. */
+    public boolean hasReceivedFrom(RaftPeerId peer, Duration recent) {
+        return connections.values().stream()
+                .anyMatch(each -> each.server.equals(peer) && time.nanoTime() - each.repliedNanos < recent.toNanos());
     }
 
     /** Says how the TLS at an address differs from this node's. Blocks. */
@@ -210,14 +231,17 @@ public final class MemberConnections implements AutoCloseable {
     }
 
     private final class Connection {
+        private final RaftPeerId server;
         private final RaftClient client;
         /** Without it, requests use Ratis's blocking call, which also has a stream of its own. */
         private final @Nullable ManagedChannel channel;
 
         private volatile long usedNanos = time.nanoTime();
+        private volatile long repliedNanos = usedNanos - MAX_UNUSED.toNanos();
 
         // Guarded by this object.
         private Duration silence = SILENCE.after(Duration.ZERO);
+        private Duration sendingTime = SENDING_TIME.after(Duration.ZERO);
         private long silentSinceNanos = time.nanoTime();
         private long nextReplacementNanos = time.nanoTime();
         private long nextLookupNanos = time.nanoTime();
@@ -226,6 +250,7 @@ public final class MemberConnections implements AutoCloseable {
         private Queue<RequestStream> idle = new ArrayDeque<>();
 
         Connection(RaftPeer peer, Service service) {
+            server = peer.getId();
             client = RaftClient.newBuilder()
                     .setRaftGroup(RaftGroup.valueOf(RaftGroupId.randomId(), peer))
                     .setProperties(properties)
@@ -284,6 +309,7 @@ public final class MemberConnections implements AutoCloseable {
             ClientCalls.asyncUnaryCall(call, request, new StreamObserver<R>() {
                 @Override
                 public void onNext(R message) {
+                    repliedNanos = time.nanoTime();
                     heard();
                     replaceIfMoved(channel, call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR));
                     reply.complete(message);
@@ -413,13 +439,21 @@ public final class MemberConnections implements AutoCloseable {
             return reply;
         }
 
+        private synchronized TimeDuration timeoutFor(int bytes) {
+            return bytes < LARGE_REQUEST_BYTES
+                    ? timeout
+                    : timeout.add(Math.min(sendingTime.toSeconds(), bytes / MIN_BYTES_PER_SECOND), TimeUnit.SECONDS);
+        }
+
         private synchronized void heard() {
+            sendingTime = SENDING_TIME.after(Duration.ZERO);
             silence = SILENCE.after(Duration.ZERO);
             silentSinceNanos = time.nanoTime();
         }
 
         /** Records a timeout, and returns true if the connection must be replaced. */
         private synchronized boolean isSilent() {
+            sendingTime = SENDING_TIME.after(sendingTime);
             long now = time.nanoTime();
             if (now - silentSinceNanos < silence.toNanos()) {
                 return false;
@@ -458,7 +492,7 @@ public final class MemberConnections implements AutoCloseable {
                     call.request(1);
                     call.sendMessage(request);
                 }
-                return within(timeout, awaited, this::timedOut);
+                return within(timeoutFor(request.getMessage().getContent().size()), awaited, this::timedOut);
             }
 
             private void timedOut() {
@@ -477,6 +511,7 @@ public final class MemberConnections implements AutoCloseable {
 
             @Override
             public void onMessage(RaftClientReplyProto message) {
+                repliedNanos = time.nanoTime();
                 heard();
                 CompletableFuture<RaftClientReplyProto> awaited = reply;
                 reply = new CompletableFuture<>();

@@ -111,6 +111,15 @@ public final class LogIdentity {
      */
     static final class Sender {
         private @Nullable CompletableFuture<MemberLog> response;
+        private boolean wasReplicating;
+
+        /** A former leader is queried again when it campaigns, because it may have just started to abstain. */
+        synchronized void onRpc(boolean isReplication, boolean isVote) {
+            if (isVote && wasReplicating) {
+                response = null;
+            }
+            wasReplicating = isReplication || (wasReplicating && !isVote);
+        }
     }
 
     /**

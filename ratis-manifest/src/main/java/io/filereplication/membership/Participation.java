@@ -99,7 +99,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
     private final Set<NodeId> withManifest = ConcurrentHashMap.newKeySet();
 
     private volatile boolean isFirstEntryForced;
-    private volatile boolean isLogStuck;
+    private volatile boolean isUnableToLead;
 
     private final CompletableFuture<Standing> rejected = new CompletableFuture<>();
 
@@ -300,11 +300,11 @@ public final class Participation implements ManifestListener, AutoCloseable {
     }
 
     /**
-     * Makes this node neither grant nor receive votes while writes to its log hang. Otherwise, if it has the highest
-     * priority, it would reject all other candidates and be elected again.
+     * Makes this node neither grant nor receive votes while writes to its log hang, or its entries reach no quorum.
+     * Otherwise, if it has the highest priority, it would reject all other candidates and be elected again.
      */
-    public void abstainFromVotes(boolean isStuck) {
-        isLogStuck = isStuck;
+    public void abstainFromVotes(boolean isUnable) {
+        isUnableToLead = isUnable;
     }
 
     /** Returns true while this node waits for its first log entry. */
@@ -374,7 +374,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
                 : log.describe(
                         requester,
                         host.isCurrent().getAsBoolean(),
-                        isLogStuck || abstains(now),
+                        isUnableToLead || abstains(now),
                         witness.commits(log.history()));
     }
 
@@ -383,6 +383,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (upToDate().is(Kind.LOST)) {
             return CompletableFuture.completedFuture(rejection(rpc, MemberLog.unknown(rpc.from())));
         }
+        sender.onRpc(rpc.type() == Rpc.Type.REPLICATION, rpc.type() == Rpc.Type.VOTE);
         return peers.identify(sender, rpc.from(), rpc.address())
                 .thenApply(identity -> identity.rejection().or(() -> rejection(rpc, identity.log())));
     }
@@ -401,8 +402,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
         if (abstains(now)) {
             return Optional.of(self + " does not vote, because it may have lost log entries");
         }
-        if (isLogStuck) {
-            return Optional.of(self + " does not vote, because its disk hangs");
+        if (isUnableToLead) {
+            return Optional.of(self + " does not vote, because it cannot write or send log entries");
         }
         if (rpc.type() == Rpc.Type.START_ELECTION) {
             return Optional.empty();
@@ -417,7 +418,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             return Optional.of(rpc.from() + " is not a member");
         }
         return sender.abstains()
-                ? Optional.of(rpc.from() + " must not lead: it may have lost log entries, or its disk hangs")
+                ? Optional.of(rpc.from() + " must not lead: it may have lost log entries, or cannot write or send them")
                 : Optional.empty();
     }
 

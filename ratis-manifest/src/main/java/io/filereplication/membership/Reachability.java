@@ -6,8 +6,11 @@ import io.filereplication.Problem.Code;
 import io.filereplication.fetch.Chain;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.ReachReport;
+import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -54,6 +57,7 @@ public final class Reachability {
 
     private boolean hasSkippedRound;
     private boolean isLinkFull;
+    private Set<NodeId> entriesBlocked = Set.of();
     private Map<String, String> sites = Map.of();
 
     private static final class Port {
@@ -81,9 +85,11 @@ public final class Reachability {
         Obstacle obstacle;
 
         int obstacleRounds;
+        /** True if log entries do not pass in one of the two directions. */
+        boolean dropsEntries;
 
         boolean isReached() {
-            return raft.isReached() && data.isReached();
+            return raft.isReached() && data.isReached() && !dropsEntries;
         }
 
         /**
@@ -233,6 +239,7 @@ public final class Reachability {
                     select(Peer::isReached),
                     select(peer -> peer.raft.isBlocked()),
                     select(peer -> peer.data.isBlocked()),
+                    entriesBlocked,
                     sites);
         }
     }
@@ -266,6 +273,7 @@ public final class Reachability {
     synchronized int possibleLinks() {
         return select(peer -> !peer.raft.isBlocked()
                         && !peer.data.isBlocked()
+                        && !peer.dropsEntries
                         && reachesThis(peer, report -> !report.isBlocked(self)))
                 .size();
     }
@@ -321,8 +329,67 @@ public final class Reachability {
         return reasons;
     }
 
-    /** One problem for each running voter to which, or from which, a port is blocked. */
-    public List<Problem> problems() {
+    /** Notes that {@code voter} replies to heartbeats, so its Raft port is not blocked even if the probes time out. */
+    public synchronized void onHeartbeat(NodeId voter) {
+        Peer peer = peers.get(voter);
+        if (peer != null) {
+            peer.raft.silentRounds = Math.min(peer.raft.silentRounds, REACHED_ROUNDS);
+        }
+    }
+
+    /** Sets the members that get no log entries from this node; see {@link Deliveries}. Call this in each round. */
+    public synchronized void setEntriesBlocked(Set<NodeId> members) {
+        entriesBlocked = Set.copyOf(members);
+        peers.forEach((id, peer) -> peer.dropsEntries = members.contains(id)
+                || (peer.report != null && peer.report.entriesBlocked().contains(self)));
+    }
+
+    /**
+     * Returns true if this node must leave the leadership to others, because its log entries reach no quorum. Returns
+     * false if too few others could do better, because a group without a leader would also lose its readiness.
+     */
+    public boolean isUnableToReplicate() {
+        if (select(peer -> peer.dropsEntries).isEmpty()) {
+            return false;
+        }
+        Set<NodeId> all = new HashSet<>(others());
+        all.add(self);
+        long unable = 1
+                + reports().stream()
+                        .filter(report -> !deliversToQuorum(report, all))
+                        .count();
+        return 2 * (all.size() - unable) > all.size() && !deliversToQuorum(report(), all);
+    }
+
+    /** Raft itself handles a lost quorum if only ports are blocked. */
+    private static boolean deliversToQuorum(ReachReport report, Set<NodeId> voters) {
+        long reached = voters.stream()
+                .filter(voter -> !report.entriesBlocked().contains(voter)
+                        && !report.raftBlocked().contains(voter))
+                .count();
+        return 2 * reached > voters.size() || Collections.disjoint(report.entriesBlocked(), voters);
+    }
+
+    /** One problem for each running member to which, or from which, a port or the log entries are blocked. */
+    public synchronized List<Problem> problems() {
+        List<Problem> all = new ArrayList<>(blockedPorts());
+        entriesBlocked.stream().sorted().forEach(member -> all.add(noEntries(self, member)));
+        // The sender's own status may be too large to arrive.
+        reports().stream()
+                .filter(report -> report.entriesBlocked().contains(self))
+                .forEach(report -> all.add(noEntries(report.id(), self)));
+        return all;
+    }
+
+    private static Problem noEntries(NodeId from, NodeId to) {
+        return Code.ENTRIES_BLOCKED
+                .problem(to + " gets no log entries from " + from
+                        + ", although small messages arrive: check the MTU of the network between them")
+                .with("from", from)
+                .with("to", to);
+    }
+
+    private List<Problem> blockedPorts() {
         return obstacles().entrySet().stream()
                 .map(each -> Code.PORT_BLOCKED
                         .problem("A port is blocked: "
@@ -334,6 +401,10 @@ public final class Reachability {
     /** Sets whether this node has recently sent or received a chunk that took seconds. */
     public synchronized void setLinkFull(boolean isFull) {
         isLinkFull = isFull;
+    }
+
+    public synchronized boolean isLinkFull() {
+        return isLinkFull;
     }
 
     private synchronized Map<NodeId, Obstacle> obstacles() {

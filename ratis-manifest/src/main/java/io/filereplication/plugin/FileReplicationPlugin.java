@@ -668,8 +668,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
                         new RaftInterceptors(
                                 shared.polls.servedAfter(GrpcConfigKeys.Server.servicesCustomizer(installedIn)),
                                 server::get,
-                                interceptors(
-                                        shared.properties, server, opened, addresses, shipping, onDemand, mismatch)));
+                                interceptors(shared, server, opened, addresses, shipping, onDemand, mismatch)));
                 ServerInspection setup = new ServerInspection(
                         shared, hooks, earlier, shipsSnapshots, opened, id -> onDemand.state(id) != null);
                 return new FileReplicationPlugin(opened, shared, installedIn, shipping, onDemand, setup);
@@ -685,7 +684,7 @@ public final class FileReplicationPlugin implements AutoCloseable {
         }
 
         private static List<ServerInterceptor> interceptors(
-                RaftProperties properties,
+                SharedParts shared,
                 LocalServer local,
                 GroupTable groups,
                 AddressBook addresses,
@@ -712,8 +711,9 @@ public final class FileReplicationPlugin implements AutoCloseable {
             interceptors.add(new StartingGroupFix(local::get));
             interceptors.add(new PeerDiscovery(
                     local, addresses, group -> groups.beside(group).ifPresent(GroupBeside::onInvited)));
-            interceptors.add(new Referrals(properties, groups));
+            interceptors.add(new Referrals(shared.properties, groups));
             interceptors.add(new HistoryGuard(groups::participation));
+            interceptors.add(shared.entryArrivals);
             return interceptors;
         }
 

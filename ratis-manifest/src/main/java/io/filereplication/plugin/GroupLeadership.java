@@ -3,22 +3,26 @@ package io.filereplication.plugin;
 import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
+import io.filereplication.membership.Deliveries;
 import io.filereplication.membership.Participation;
 import io.filereplication.membership.RaftMembership;
 import io.filereplication.membership.Reachability;
 import io.filereplication.membership.Succession;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.status.NodeHealth;
+import io.filereplication.status.RaftHealth;
 import io.filereplication.status.Stall;
 import io.filereplication.stream.AddressBook;
 import io.filereplication.stream.PortProbes;
 import io.filereplication.time.Timeouts;
+import io.filereplication.workaround.BlockedAppenderFix;
 import io.filereplication.workaround.CommitNoticeFix;
 import io.filereplication.workaround.PendingTransferFix;
 import io.filereplication.workaround.QuorumLimitsFix;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -29,6 +33,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
@@ -57,6 +62,10 @@ final class GroupLeadership implements Succession.Raft {
     private static final long TRANSFER_TIMEOUT_MILLIS = 1_500;
     /** The position of a member that Ratis does not hear. Below each log index. */
     private static final long SILENT = -2;
+    /** A member counts as heard for this long after its last message. */
+    private static final Duration HEARD_FOR = Duration.ofSeconds(6);
+    /** Listeners get no probes, but only a poll every 10 s. */
+    private static final Duration LISTENER_HEARD_FOR = Duration.ofSeconds(15);
 
     final Reachability reachability;
     private final GroupContext context;
@@ -69,6 +78,9 @@ final class GroupLeadership implements Succession.Raft {
     private final PortProbes portProbes;
     private final StaleConnectionFix staleConnections;
     private final Succession succession;
+    private final Deliveries deliveries;
+    private final RaftHealth ratis;
+    private final Supplier<Duration> writerWait;
     /** Closing the group does not wait for this thread. */
     private final Executor transfers;
 
@@ -80,6 +92,8 @@ final class GroupLeadership implements Succession.Raft {
     private volatile RaftServer.@Nullable Division polled;
     /** The leader at the last {@link #poll}, or null if there was none. */
     private @Nullable RaftPeerId lastLeader;
+    /** The members for which entries waited when there last was a leader, so that elections do not hide a stall. */
+    private Map<NodeId, Long> receivers = Map.of();
 
     GroupLeadership(GroupContext context, Manifest manifest, GroupRaft raft) {
         SharedParts node = context.node();
@@ -88,6 +102,7 @@ final class GroupLeadership implements Succession.Raft {
         this.members = raft.members;
         this.participation = raft.participation;
         this.health = raft.health;
+        this.ratis = raft.ratis;
         this.isGuest = raft.isGuest();
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
@@ -101,6 +116,8 @@ final class GroupLeadership implements Succession.Raft {
                 MemberTransport.of(context.self(), this::probedVoters, raft.client::send, raft.client::poll),
                 this::connect,
                 () -> !isStopping && health.isFit() && raft.isVoting());
+        deliveries = new Deliveries(context.self(), raft.client::send);
+        writerWait = raft.writer::stalledFor;
         succession = new Succession(reachability, this, context.newLog());
         if (!RaftServerConfigKeys.Log.logMetadataEnabled(node.properties)) {
             manifest.watchSessions(
@@ -153,27 +170,56 @@ final class GroupLeadership implements Succession.Raft {
         return followers;
     }
 
+    /** Watches the entries that this node sends: to its followers, or as proposals to its leader. */
+    private void watchDeliveries(RaftServer.Division division) {
+        Map<NodeId, Long> followers = followers(division);
+        Set<NodeId> heard = new HashSet<>(reachability.replying());
+        followers.forEach((id, written) -> {
+            if (written != SILENT) {
+                heard.add(id);
+                reachability.onHeartbeat(id);
+            }
+        });
+        RaftPeerId leader = division.getInfo().getLeaderId();
+        if (division.getInfo().isLeader()) {
+            long flushed = division.getRaftLog().getFlushIndex();
+            followers.values().removeIf(written -> written >= flushed);
+            receivers = followers;
+        } else if (leader != null) {
+            receivers = writerWait.get().toSeconds() > 0 ? Map.of(RaftIds.nodeId(leader), SILENT) : Map.of();
+        }
+        deliveries.update(receivers, heard, reachability.isLinkFull());
+        reachability.setEntriesBlocked(deliveries.blocked());
+    }
+
     /** Tests each connection on which entries or votes do not advance, although its member replies on another. */
     private void watchConnections(RaftServer.Division division) {
         Set<NodeId> replying = reachability.replying();
         Map<NodeId, Long> waiting = followers(division);
         long flushed = division.getRaftLog().getFlushIndex();
         waiting.entrySet()
-                .removeIf(each ->
-                        each.getValue() == SILENT ? !replying.contains(each.getKey()) : each.getValue() >= flushed);
+                .removeIf(each -> each.getValue() == SILENT
+                        ? !replying.contains(each.getKey()) && !isRunningListener(each.getKey())
+                        : each.getValue() >= flushed);
         if (division.getInfo().getLeaderId() == null) {
             replying.forEach(voter -> waiting.put(voter, SILENT));
         }
         connections.keySet().retainAll(waiting.keySet());
         waiting.forEach((peer, position) -> {
             Stall stall = connections.computeIfAbsent(peer, first -> new Stall());
-            int seconds = stall.update(position, true);
+            int seconds = stall.update(position == SILENT ? SILENT : position + deliveries.arrivals(peer), true);
             // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
             if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
-                BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.seconds() >= seconds;
+                long tested = stall.position();
+                BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.position() == tested;
                 staleConnections.test(division, RaftIds.peerId(peer), isStalled);
             }
         });
+    }
+
+    private boolean isRunningListener(NodeId member) {
+        return !members.voters().contains(member)
+                && context.node().memberConnections.hasReceivedFrom(RaftIds.peerId(member), LISTENER_HEARD_FOR);
     }
 
     /** Polls, because the events of Ratis reach only the application if its state machine contains the manifest. */
@@ -192,12 +238,15 @@ final class GroupLeadership implements Succession.Raft {
 
     /** Call this once a second. Never blocks. */
     void poll() {
-        participation.abstainFromVotes(isLogStuck());
         RaftServer.Division division = context.running();
         polled = division;
         if (division != null) {
             logNewLeader(division);
             watchConnections(division);
+            if (!isOfApplication()) {
+                BlockedAppenderFix.apply(division);
+                watchDeliveries(division);
+            }
             if (!isOfApplication() && isGuest) {
                 QuorumLimitsFix.apply(division);
             }
@@ -205,6 +254,7 @@ final class GroupLeadership implements Succession.Raft {
                 PendingTransferFix.apply(division);
             }
         }
+        participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());
         if (!isStopping) {
             if (!isOfApplication()) {
                 reachability.probe(
@@ -220,6 +270,19 @@ final class GroupLeadership implements Succession.Raft {
         return division != null
                 && division.getInfo().getLifeCycleState() == LifeCycle.State.RUNNING
                 && members.members().contains(member);
+    }
+
+    /** Returns true if bytes from {@code member} have recently arrived, on either port. Never blocks. */
+    boolean isHeard(NodeId member) {
+        RaftServer.Division division = polled;
+        RaftPeerId id = RaftIds.peerId(member);
+        boolean sendsHeartbeats = division != null
+                && (id.equals(division.getInfo().getLeaderId())
+                        ? ratis.silence().compareTo(HEARD_FOR) < 0
+                        : followers(division).getOrDefault(member, SILENT) != SILENT);
+        return sendsHeartbeats
+                || context.node().memberConnections.hasReceivedFrom(id, HEARD_FOR)
+                || context.node().dataConnections.hasReceivedFrom(id, HEARD_FOR);
     }
 
     /** Hands over if this node leads. Completes within a few seconds, and never exceptionally. */
@@ -243,6 +306,9 @@ final class GroupLeadership implements Succession.Raft {
     public @Nullable String handicap() {
         if (manifest.stopped() != null) {
             return "this release does not understand the log";
+        }
+        if (reachability.isUnableToReplicate()) {
+            return "its log entries reach no quorum";
         }
         return isLogStuck() ? "the disk of the log hangs" : null;
     }

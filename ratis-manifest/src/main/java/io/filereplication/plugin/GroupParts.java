@@ -157,7 +157,7 @@ final class GroupParts implements AutoCloseable {
                 stateMachine,
                 store,
                 raft,
-                leadership.reachability,
+                leadership,
                 files,
                 disks,
                 latencies,
@@ -179,7 +179,8 @@ final class GroupParts implements AutoCloseable {
                 raft::termReport,
                 files.trash::handle,
                 leadership.reachability::report,
-                files.removalNotice::renew);
+                files.removalNotice::renew,
+                context.node().entryArrivals::position);
     }
 
     private FormatUpgrade newUpgrade(Path storageRoot) {

@@ -6,7 +6,6 @@ import io.filereplication.ReplicationFilter;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.manifest.ManifestStateMachine;
-import io.filereplication.membership.Reachability;
 import io.filereplication.metrics.GroupMetrics;
 import io.filereplication.metrics.NodeMetrics;
 import io.filereplication.metrics.PullLatencies;
@@ -61,7 +60,7 @@ final class GroupStatus {
             @Nullable ManifestStateMachine stateMachine,
             LocalFiles store,
             GroupRaft raft,
-            Reachability reachability,
+            GroupLeadership leadership,
             GroupFiles files,
             DiskProbe disks,
             PullLatencies latencies,
@@ -86,7 +85,7 @@ final class GroupStatus {
                 () -> Stream.of(
                                 snapshots.problems(group),
                                 raft.report.problems(),
-                                reachability.problems(),
+                                leadership.reachability.problems(),
                                 addedProblems())
                         .flatMap(List::stream)
                         .toList(),
@@ -110,8 +109,13 @@ final class GroupStatus {
                 new GroupMetrics(RaftGroupMemberId.valueOf(RaftIds.peerId(self), group), reading, context.scheduler()));
         NodeMetrics ofNode = context.node().metrics;
         context.own(ofNode.add(metrics));
-        Function<Supplier<Collection<RaftPeer>>, Members> collecting = peers ->
-                new Members(self, local::node, local::file, raft.histories().transport(peers), context.callbacks());
+        Function<Supplier<Collection<RaftPeer>>, Members> collecting = peers -> new Members(
+                self,
+                local::node,
+                local::file,
+                raft.histories().transport(peers),
+                context.callbacks(),
+                leadership::isHeard);
         members = collecting.apply(raft.members::all);
         voters = collecting.apply(() -> raft.members.peers(RaftPeerRole.FOLLOWER));
     }

@@ -20,6 +20,7 @@ import io.filereplication.time.WorkerPool;
 import io.filereplication.tls.SecretTls;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ServerSessions;
+import io.filereplication.workaround.EntryArrivals;
 import io.filereplication.workaround.PrivateAccess;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.io.IOException;
@@ -66,6 +67,7 @@ final class SharedParts implements AutoCloseable {
     final WorkerPool applicationThreads;
 
     final WorkerFailure workerFailure = new WorkerFailure();
+    final EntryArrivals entryArrivals = new EntryArrivals();
     final NodeMetrics metrics;
     final PortProbes portProbes;
     final StaleConnectionFix staleConnections;

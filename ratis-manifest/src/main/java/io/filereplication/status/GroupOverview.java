@@ -15,6 +15,7 @@ public final class GroupOverview {
     private final Map<NodeId, NodeStatus> nodes = new LinkedHashMap<>();
     private final Map<NodeId, String> silent = new LinkedHashMap<>();
     private final Set<NodeId> strangers;
+    private final Set<NodeId> slow;
     private final long due;
     private final long committed;
 
@@ -25,6 +26,13 @@ public final class GroupOverview {
      * @param due a log index that every member should have applied by now, or -1
      */
     public GroupOverview(Map<NodeId, MemberAnswer<NodeStatus>> replies, Set<NodeId> strangers, long due) {
+        this(replies, strangers, Set.of(), due);
+    }
+
+    /** Like the other constructor, with the result of {@link Members#slow}. */
+    public GroupOverview(
+            Map<NodeId, MemberAnswer<NodeStatus>> replies, Set<NodeId> strangers, Set<NodeId> slow, long due) {
+        this.slow = Set.copyOf(slow);
         replies.forEach((id, reply) -> {
             if (reply instanceof MemberAnswer.Answered<NodeStatus> answered) {
                 nodes.put(id, answered.said());
@@ -49,6 +57,11 @@ public final class GroupOverview {
     /** The members that did not reply, with the reasons. */
     public Map<NodeId, String> silent() {
         return Collections.unmodifiableMap(silent);
+    }
+
+    /** Returns true if the member did not reply in time, although its bytes arrive. */
+    public boolean isSlow(NodeId member) {
+        return slow.contains(member) && silent.containsKey(member);
     }
 
     /** Returns true if the member's log has another history. */
@@ -97,6 +110,13 @@ public final class GroupOverview {
 
     /** The problem of a member that did not reply. */
     public Problem silence(NodeId member) {
+        if (isSlow(member)) {
+            return Code.MEMBER_SILENT
+                    .problem(
+                            member
+                                    + " does not answer in time, although other messages from it arrive: it may be busy, or the link may be slow or drop packets")
+                    .with("heard", true);
+        }
         return Code.MEMBER_SILENT.problem(member + " does not answer: " + silent.get(member));
     }
 

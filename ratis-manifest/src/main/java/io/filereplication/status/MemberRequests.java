@@ -9,6 +9,7 @@ import io.filereplication.status.proto.StatusProtocol.StatusRequestProto;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.function.ToLongFunction;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -25,6 +26,7 @@ import org.jspecify.annotations.Nullable;
  * @param emptyTrash handles the request to empty the trash
  * @param reach returns the voters to which this node can connect
  * @param removalNotice handles a {@link RemovalNotice}
+ * @param arrivals see {@link DeliveryProbe#requestArrivals}
  */
 public record MemberRequests(
         LocalStatus status,
@@ -33,11 +35,12 @@ public record MemberRequests(
         Supplier<@Nullable TermReport> term,
         Function<StatusRequestProto, ByteString> emptyTrash,
         Supplier<ReachReport> reach,
-        Supplier<ByteString> removalNotice) {
+        Supplier<ByteString> removalNotice,
+        ToLongFunction<NodeId> arrivals) {
     /** Each group parses a poll again. A real one has little more than a node's id. */
     private static final int MAX_POLL_BYTES = 1024;
 
-    /** Creates handlers that ignore a {@link RemovalNotice}. */
+    /** Creates handlers that ignore a {@link RemovalNotice}, and report no arrivals. */
     public MemberRequests(
             LocalStatus status,
             Function<NodeId, MemberLog> log,
@@ -45,7 +48,7 @@ public record MemberRequests(
             Supplier<@Nullable TermReport> term,
             Function<StatusRequestProto, ByteString> emptyTrash,
             Supplier<ReachReport> reach) {
-        this(status, log, joins, term, emptyTrash, reach, () -> StatusMessages.UNKNOWN_REQUEST);
+        this(status, log, joins, term, emptyTrash, reach, () -> StatusMessages.UNKNOWN_REQUEST, leader -> 0);
     }
 
     /** Returns true for the requests that the groups of a server share. They change nothing. */
@@ -73,6 +76,8 @@ public record MemberRequests(
                     case EMPTY_TRASH -> emptyTrash.apply(parsed);
                     case REACH -> reach.get().encode();
                     case REMOVAL_NOTICE -> removalNotice.get();
+                    case ARRIVALS_FROM ->
+                        DeliveryProbe.encodeArrivals(arrivals.applyAsLong(NodeId.of(parsed.getArrivalsFrom())));
                     case REQUEST_NOT_SET -> StatusMessages.UNKNOWN_REQUEST;
                 });
     }

@@ -8,13 +8,19 @@ import io.filereplication.time.Callbacks;
 import io.filereplication.time.Timeouts;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Collects the status of this node and of all other members. Thread-safe. Never blocks. Each future completes within
@@ -26,6 +32,9 @@ public final class Members {
     private final Function<FilePath, FileStatus> file;
     private final MemberTransport transport;
     private final Callbacks callbacks;
+    private final Predicate<NodeId> isHeard;
+    /** The members whose latest reply did not arrive in time. */
+    private final Set<NodeId> timedOut = ConcurrentHashMap.newKeySet();
 
     /**
      * {@code node} and {@code file} provide the status of {@code self}. Requests to the other members go through
@@ -38,17 +47,21 @@ public final class Members {
             Function<FilePath, FileStatus> file,
             MemberTransport transport,
             Executor application) {
-        this(self, node, file, transport, new Callbacks(application));
+        this(self, node, file, transport, new Callbacks(application), member -> false);
     }
 
-    /** Like the other constructor, with the threads of a group. */
+    /**
+     * Like the other constructor, with the threads of a group. {@code isHeard} is true for a member whose bytes arrive.
+     */
     @Internal
     public Members(
             NodeId self,
             Supplier<NodeStatus> node,
             Function<FilePath, FileStatus> file,
             MemberTransport transport,
-            Callbacks callbacks) {
+            Callbacks callbacks,
+            Predicate<NodeId> isHeard) {
+        this.isHeard = isHeard;
         this.self = self;
         this.node = node;
         this.file = file;
@@ -77,11 +90,28 @@ public final class Members {
                 file.apply(path), StatusMessages.request(path), StatusMessages::decodeFile, FileStatus::id, timeout);
     }
 
+    /** The members whose latest reply did not arrive in time, although other bytes from them do. */
+    @Internal
+    public Set<NodeId> slow() {
+        return timedOut.stream().filter(isHeard).collect(Collectors.toSet());
+    }
+
+    private void noteResult(NodeId member, @Nullable Throwable failure) {
+        Throwable root = failure == null ? null : Reasons.root(failure);
+        if (root instanceof TimeoutException || root instanceof TimeoutIOException) {
+            timedOut.add(member);
+        } else {
+            timedOut.remove(member);
+        }
+    }
+
     private <T> CompletableFuture<Map<NodeId, MemberAnswer<T>>> collect(
             T own, ByteString request, Function<ByteString, T> decode, Function<T, NodeId> sender, Duration timeout) {
         Map<NodeId, CompletableFuture<MemberAnswer<T>>> pending = new TreeMap<>();
         pending.put(self, CompletableFuture.completedFuture(new MemberAnswer.Answered<>(own)));
-        for (NodeId other : transport.others()) {
+        Set<NodeId> others = transport.others();
+        timedOut.retainAll(others);
+        for (NodeId other : others) {
             pending.computeIfAbsent(other, id -> {
                 CompletableFuture<MemberAnswer<T>> response = transport
                         .send(id, request)
@@ -89,6 +119,7 @@ public final class Members {
                                 ? new MemberAnswer.Silent<>("its release does not support this request")
                                 : of(id, decode.apply(reply), sender));
                 return Timeouts.failAfter(timeout, response)
+                        .whenComplete((reply, failure) -> noteResult(id, failure))
                         .exceptionally(failure -> new MemberAnswer.Silent<>(reason(failure, timeout)));
             });
         }

@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param reached the voters that the member has just reached on both ports
  * @param raftBlocked the voters whose Raft port it has not reached for some seconds
  * @param dataBlocked the same for the data port
+ * @param entriesBlocked the members that get its small messages, but not its log entries
  * @param sites the site of each voter by its id, or "" if the member does not know it. Empty if the member has no site
  */
 public record ReachReport(
@@ -27,6 +28,7 @@ public record ReachReport(
         Set<NodeId> reached,
         Set<NodeId> raftBlocked,
         Set<NodeId> dataBlocked,
+        Set<NodeId> entriesBlocked,
         Map<String, String> sites) {
     /** The request for a report. */
     public static final ByteString REQUEST =
@@ -47,7 +49,8 @@ public record ReachReport(
                         .putAllSites(sites)
                         .addAllReached(names(reached))
                         .addAllRaftBlocked(names(raftBlocked))
-                        .addAllDataBlocked(names(dataBlocked)))
+                        .addAllDataBlocked(names(dataBlocked))
+                        .addAllEntriesBlocked(names(entriesBlocked)))
                 .build()
                 .toByteString();
     }
@@ -69,6 +72,7 @@ public record ReachReport(
                             StatusMessages.nodeIds(message.getReachedList()),
                             StatusMessages.nodeIds(message.getRaftBlockedList()),
                             StatusMessages.nodeIds(message.getDataBlockedList()),
+                            StatusMessages.nodeIds(message.getEntriesBlockedList()),
                             message.getSitesMap());
         } catch (InvalidProtocolBufferException | IllegalArgumentException e) {
             return null;

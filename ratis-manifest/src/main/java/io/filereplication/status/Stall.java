@@ -16,6 +16,10 @@ public final class Stall {
         return seconds();
     }
 
+    public synchronized long position() {
+        return position;
+    }
+
     public synchronized int seconds() {
         return Math.max(0, rounds);
     }

@@ -16,8 +16,9 @@ import org.jspecify.annotations.Nullable;
  * @param working the voters that lead or follow the leader, apply its log and have working disks; 0 if no leader
  *     replied
  * @param failing the members that report that their writes fail
+ * @param slow the voters whose reply is late, although their bytes arrive
  */
-public record WriteOutlook(int voters, int answering, int working, List<NodeId> failing) {
+public record WriteOutlook(int voters, int answering, int working, List<NodeId> failing, int slow) {
     /** Judges the replies of all members. */
     public static WriteOutlook of(GroupOverview group) {
         List<NodeStatus> nodes = group.nodes().values().stream()
@@ -50,7 +51,8 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
                 .filter(node -> node.statistic(NodeHealth.WRITES_FAILING) > 0)
                 .map(NodeStatus::id)
                 .toList();
-        return new WriteOutlook(voters.size(), answering.size(), (int) working, failing);
+        long slow = voters.stream().filter(voter -> group.isSlow(voter.id())).count();
+        return new WriteOutlook(voters.size(), answering.size(), (int) working, failing, (int) slow);
     }
 
     private static boolean follows(NodeStatus node, @Nullable NodeStatus leader) {
@@ -60,6 +62,11 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
     /** Returns true if a quorum works, and no member's writes fail. */
     public boolean goesOn() {
         return working >= quorum() && failing.isEmpty();
+    }
+
+    /** Returns true if writes may go on, but the replies that would show it are late. */
+    public boolean isUnknown() {
+        return working < quorum() && failing.isEmpty() && slow > 0 && answering + slow >= quorum();
     }
 
     /** The number of working voters that may fail while writes go on. */
@@ -82,7 +89,10 @@ public record WriteOutlook(int voters, int answering, int working, List<NodeId> 
             int spare = spareVoters();
             return "writable; tolerates " + (spare == 0 ? "no" : spare) + " voter failure" + (spare > 1 ? "s" : "");
         }
-        if (working >= quorum()) {
+        if (isUnknown()) {
+            return "may be writable; too few voters have replied in time";
+        }
+        if (working >= quorum() || (slow > 0 && !failing.isEmpty())) {
             return "writes fail on " + failing.stream().map(NodeId::value).collect(Collectors.joining(", "));
         }
         String reason;

@@ -152,6 +152,13 @@ public final class DataConnections implements AutoCloseable {
         return connections.values().stream().anyMatch(each -> each.hasReceivedFrom(address, time));
     }
 
+    /** Returns true if bytes from the data port of {@code peer} have arrived within {@code time}. */
+    public synchronized boolean hasReceivedFrom(RaftPeerId peer, Duration time) {
+        return connections.keySet().stream()
+                .map(Key::route)
+                .anyMatch(route -> route.peer().equals(peer) && hasReceivedFrom(route.address(), time));
+    }
+
     /** Returns true if a recent chunk from any peer has taken several seconds. */
     public synchronized boolean receivesSlowly() {
         long now = System.nanoTime();

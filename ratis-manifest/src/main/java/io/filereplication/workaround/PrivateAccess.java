@@ -109,6 +109,16 @@ public final class PrivateAccess {
             field("grpc.server.GrpcServerProtocolClient", "channel", Object.class),
             field("grpc.server.GrpcServerProtocolClient", "hbChannel", Object.class));
 
+    static final PrivateAccess APPEND_STREAM = new PrivateAccess(
+            "a large change on a slow link causes elections",
+            "raise the election timeout",
+            field("RaftServerImpl", "role", Object.class),
+            method("RoleInfo", "getLeaderState", Optional.class),
+            method("LeaderStateImpl", "getLogAppenders", Stream.class),
+            field("grpc.server.GrpcLogAppender", "appendLogRequestObserver", Object.class),
+            field("grpc.server.GrpcLogAppender$StreamObservers", "heartbeat", Object.class),
+            field("grpc.server.GrpcLogAppender$StreamObservers", "appendLog", Object.class));
+
     static final PrivateAccess CACHE_EVICTION = new PrivateAccess(
             "a server may hang while it closes",
             "end the process then",
@@ -168,6 +178,7 @@ public final class PrivateAccess {
             PENDING_WRITES,
             CLIENT_BYTES,
             PEER_CHANNEL,
+            APPEND_STREAM,
             CACHE_EVICTION,
             SERVER_LIFE_CYCLE);
 

@@ -15,6 +15,7 @@ import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.ServerStreamTracer;
 import org.apache.ratis.thirdparty.io.grpc.ServerTransportFilter;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
 import org.apache.ratis.util.LifeCycle.State;
@@ -23,7 +24,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Puts this library's interceptors in front of Ratis's gRPC server. They see each message of other members before Ratis
  * does, and each reply after Ratis. Each interceptor has one job. One that is also a {@link ServerTransportFilter} is
- * notified of new connections.
+ * notified of new connections, and a {@link ServerStreamTracer.Factory} of new streams.
  *
  * <p>The interceptors stay in the application's {@code Parameters}, with which it may build further servers, for
  * example after a restart. Calls to those servers bypass the interceptors, which would check them against the logs of
@@ -65,6 +66,9 @@ public final class RaftInterceptors implements GrpcServices.Customizer {
         for (ServerInterceptor interceptor : interceptors) {
             if (interceptor instanceof ServerTransportFilter connections) {
                 customized.addTransportFilter(connections);
+            }
+            if (interceptor instanceof ServerStreamTracer.Factory tracers) {
+                customized.addStreamTracerFactory(tracers);
             }
         }
         return customized;

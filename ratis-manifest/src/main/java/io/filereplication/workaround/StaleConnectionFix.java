@@ -39,7 +39,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class StaleConnectionFix {
     /** The groups of a server notice a stall within this time, and one new connection serves them all. */
-    private static final Duration TIMEOUT = Duration.ofSeconds(3);
+    private static final Duration MIN_TIMEOUT = Duration.ofSeconds(3);
+
+    private static final Duration MAX_TIMEOUT = Duration.ofSeconds(7);
 
     private static final Set<Status.Code> NO_REPLY = Set.of(Status.Code.DEADLINE_EXCEEDED, Status.Code.UNAVAILABLE);
 
@@ -65,38 +67,45 @@ public final class StaleConnectionFix {
      */
     public void test(RaftServer.Division division, RaftPeerId peer, BooleanSupplier isStalled) {
         RaftServer server = division.getRaftServer();
+        Duration timeout = timeout(division);
         Runnable onStale = () -> {
             if (isStalled.getAsBoolean() && recent.add(peer)) {
-                scheduler.schedule(TIMEOUT, () -> recent.remove(peer));
+                scheduler.schedule(timeout, () -> recent.remove(peer));
                 scheduler.executeSoon(() -> replace(server, peer));
             }
         };
         scheduler.executeSoon(() -> PrivateAccess.PEER_CHANNEL.use(division, ratis -> {
             Object client = client(server, peer);
             if (client != null) {
-                ping((Channel) ratis.call(client, "channel"), onStale, onStale);
+                ping((Channel) ratis.call(client, "channel"), timeout, onStale);
                 // A candidate does not use this channel, and the ping must not open it.
                 if (ratis.call(client, "hbChannel") instanceof ManagedChannel heartbeats
                         && heartbeats.getState(false) == ConnectivityState.READY) {
-                    ping(heartbeats, () -> {}, onStale);
+                    ping(heartbeats, timeout, onStale);
                 }
             }
         }));
     }
 
-    void ping(Channel channel, Runnable onSilent, Runnable onMoved) {
-        var options = CallOptions.DEFAULT.withDeadlineAfter(TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+    /** The election timeout is the operator's estimate of how long a healthy connection may pause. */
+    private static Duration timeout(RaftServer.Division division) {
+        long election = division.properties().minRpcTimeoutMs();
+        return Duration.ofMillis(Math.max(MIN_TIMEOUT.toMillis(), Math.min(MAX_TIMEOUT.toMillis(), election)));
+    }
+
+    void ping(Channel channel, Duration timeout, Runnable onStale) {
+        var options = CallOptions.DEFAULT.withDeadlineAfter(timeout.toMillis(), TimeUnit.MILLISECONDS);
         var call = channel.newCall(PING, options);
         ClientCall.Listener<ReadIndexReplyProto> onReply = new ClientCall.Listener<>() {
             @Override
             public void onClose(Status status, Metadata trailers) {
                 if (NO_REPLY.contains(status.getCode())) {
-                    onSilent.run();
+                    onStale.run();
                 } else if (call.getAttributes().get(Grpc.TRANSPORT_ATTR_REMOTE_ADDR)
                         instanceof InetSocketAddress remote) {
                     scheduler.executeSoon(() -> {
                         if (hasMoved(channel.authority(), remote.getAddress())) {
-                            onMoved.run();
+                            onStale.run();
                         }
                     });
                 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.filereplication.NodeId;
 import io.filereplication.Problem;
 import io.filereplication.log.NodeLog;
+import io.filereplication.status.DeliveryProbe;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.testing.CapturedLog;
 import java.io.IOException;
@@ -30,6 +31,9 @@ import org.junit.jupiter.params.provider.EnumSource;
 final class SuccessionTest {
     private final Map<Integer, Node> nodes = new TreeMap<>();
     private final Set<Route> blocked = new HashSet<>();
+    private final Set<Route> droppingLargePackets = new HashSet<>();
+    private final Set<Integer> withPendingEntries = new HashSet<>();
+    private final Set<Integer> receivingSlowly = new HashSet<>();
     private final Set<Integer> withOlderBuild = new HashSet<>();
     private final Set<Integer> ineligible = new HashSet<>();
     private final Set<Integer> withHangingDisk = new HashSet<>();
@@ -60,12 +64,22 @@ final class SuccessionTest {
         final int self;
         final Reachability reachability;
         final Succession succession;
+        final Deliveries deliveries;
+        long arrivals;
 
         Node(int self) {
             this.self = self;
             reachability = new Reachability(
                     id(self), this, voter -> connect(voter, Port.DATA), () -> !ineligible.contains(self));
+            deliveries = new Deliveries(id(self), this::send);
             succession = new Succession(reachability, this, NodeLog.of(id(self), null, () -> 0));
+        }
+
+        void watchDeliveries() {
+            Set<NodeId> waiting = withPendingEntries.contains(self) ? others() : Set.of();
+            deliveries.update(
+                    waiting.stream().collect(Collectors.toMap(id -> id, id -> 7L)), reachability.replying(), false);
+            reachability.setEntriesBlocked(deliveries.blocked());
         }
 
         private CompletableFuture<Node> connect(NodeId voter, Port port) {
@@ -85,6 +99,12 @@ final class SuccessionTest {
 
         @Override
         public CompletableFuture<ByteString> send(NodeId member, ByteString request) {
+            if (request.size() > 1_400 && droppingLargePackets.contains(new Route(self, number(member), Port.RAFT))) {
+                return CompletableFuture.failedFuture(new IOException("no reply"));
+            }
+            if (request.equals(DeliveryProbe.requestArrivals(id(self))) && receivingSlowly.contains(number(member))) {
+                return CompletableFuture.completedFuture(DeliveryProbe.encodeArrivals(++arrivals));
+            }
             return connect(member, Port.RAFT)
                     .thenApply(node -> withOlderBuild.contains(node.self)
                             ? ByteString.EMPTY
@@ -98,6 +118,9 @@ final class SuccessionTest {
 
         @Override
         public @Nullable String handicap() {
+            if (reachability.isUnableToReplicate()) {
+                return "its entries are lost";
+            }
             return withHangingDisk.contains(self) ? "its disk hangs" : null;
         }
 
@@ -140,6 +163,7 @@ final class SuccessionTest {
             Collections.shuffle(order, random);
             for (Node node : order) {
                 if (!withOlderBuild.contains(node.self)) {
+                    node.watchDeliveries();
                     node.reachability.probe(false);
                     node.succession.check();
                 }
@@ -164,6 +188,70 @@ final class SuccessionTest {
         return nodes.get(node).reachability.problems().stream()
                 .map(Problem::sentence)
                 .toList();
+    }
+
+    private void dropEntries(int from, int... receivers) {
+        withPendingEntries.add(from);
+        for (int to : receivers) {
+            droppingLargePackets.add(new Route(from, to, Port.RAFT));
+        }
+    }
+
+    @Test
+    void aLeaderWhoseEntriesReachNoQuorumStepsDownAfterTenSecondsAndAbstainsUntilTheRepair() {
+        start(3);
+        transfersFail = true;
+        dropEntries(1, 2, 3);
+
+        runRounds(10);
+        assertThat(stepDowns).isZero();
+        runRounds(1);
+        assertThat(stepDowns).isOne();
+        withPendingEntries.clear();
+        runRounds(100);
+        assertThat(nodes.get(1).reachability.isUnableToReplicate()).isTrue();
+        assertThat(problems(2)).singleElement().asString().contains("n2 gets no log entries from n1", "MTU");
+
+        droppingLargePackets.clear();
+        runRounds(3);
+        assertThat(nodes.get(1).reachability.isUnableToReplicate()).isFalse();
+        assertThat(problems(2)).isEmpty();
+    }
+
+    @Test
+    void aLeaderWhoseEntriesMissOneVoterHandsOverToTheThird() {
+        start(3);
+        dropEntries(1, 3);
+        runRounds(100);
+        assertThat(transfers).containsExactly(2);
+    }
+
+    @Test
+    void entriesThatWaitForDisksCauseNoElection() {
+        start(3);
+        withPendingEntries.add(1);
+        runRounds(100);
+        assertThat(leader).isOne();
+        assertThat(problems(1)).isEmpty();
+    }
+
+    @Test
+    void entriesWhoseBytesArriveCauseNoElectionEvenIfProbesTimeOut() {
+        start(3);
+        dropEntries(1, 2, 3);
+        receivingSlowly.addAll(Set.of(2, 3));
+        runRounds(100);
+        assertThat(leader).isOne();
+        assertThat(problems(1)).isEmpty();
+    }
+
+    @Test
+    void nobodyAbstainsIfTooFewVotersCouldDoBetter() {
+        start(3);
+        dropEntries(1, 2, 3);
+        dropEntries(2, 1, 3);
+        runRounds(20);
+        assertThat(nodes.values()).noneMatch(node -> node.reachability.isUnableToReplicate());
     }
 
     @Test

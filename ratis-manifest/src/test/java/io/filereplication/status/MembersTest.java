@@ -7,6 +7,7 @@ import io.filereplication.Lsn;
 import io.filereplication.NodeId;
 import io.filereplication.status.MemberAnswer.Answered;
 import io.filereplication.status.MemberAnswer.Silent;
+import io.filereplication.time.Callbacks;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
@@ -42,7 +43,8 @@ class MembersTest {
                     return replies.get(member);
                 }
             },
-            Runnable::run);
+            new Callbacks(Runnable::run),
+            N2::equals);
 
     private Map<NodeId, MemberAnswer<FileStatus>> send(Duration timeout) throws Exception {
         return members.file(PATH, timeout).get(30, TimeUnit.SECONDS);
@@ -71,6 +73,18 @@ class MembersTest {
         assertThat(send(Duration.ofMillis(1)))
                 .containsEntry(N1, new Answered<>(OWN))
                 .containsEntry(N2, new Silent<>("no answer within 1 ms"));
+    }
+
+    @Test
+    void aMemberWhoseReplyIsLateIsOnlySlowWhileItsBytesArrive() throws Exception {
+        replies.put(N2, new CompletableFuture<>());
+        replies.put(NodeId.of("unheard"), new CompletableFuture<>());
+        send(Duration.ofMillis(1));
+        assertThat(members.slow()).containsExactly(N2);
+
+        replies.put(N2, CompletableFuture.failedFuture(new IOException("connection refused")));
+        send(Duration.ofMillis(1));
+        assertThat(members.slow()).isEmpty();
     }
 
     @Test

@@ -32,7 +32,7 @@ class StaleConnectionFixTest {
             AtomicBoolean hasMoved = new AtomicBoolean();
 
             await().atMost(Duration.ofMinutes(1)).until(() -> {
-                fix.ping(channel, () -> {}, () -> hasMoved.set(true));
+                fix.ping(channel, Duration.ofMinutes(1), () -> hasMoved.set(true));
                 scheduler.runAll();
                 return hasMoved.get();
             });

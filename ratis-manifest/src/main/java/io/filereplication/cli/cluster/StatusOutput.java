@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -46,7 +47,11 @@ public record StatusOutput(
                             ? new MemberAnswer.Answered<>(StatusMessages.decodeNode(reply.getStatus()))
                             : new MemberAnswer.Silent<>(reply.getReason()));
         }
-        return new StatusOutput(new GroupOverview(all, Set.of(), due), "", "", null);
+        Set<NodeId> slow = replies.stream()
+                .filter(MemberProto::getSlow)
+                .map(reply -> NodeId.of(reply.getId()))
+                .collect(Collectors.toSet());
+        return new StatusOutput(new GroupOverview(all, Set.of(), slow, due), "", "", null);
     }
 
     /** Returns a copy that begins with the name of the group and, if all members were asked, says if writes go on. */

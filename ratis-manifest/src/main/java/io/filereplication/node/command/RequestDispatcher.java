@@ -191,7 +191,7 @@ record RequestDispatcher(ReplicatedGroup group, String groupName, Path storageRo
         if (result instanceof MemberAnswer.Answered<T> answered) {
             reply.setStatus(encode.apply(answered.said()));
         } else if (result instanceof MemberAnswer.Silent<T> silent) {
-            reply.setReason(silent.reason());
+            reply.setReason(silent.reason()).setSlow(group.members().slow().contains(member));
         }
         conversation.reply(ReplyProto.newBuilder().setMember(reply).build());
     }

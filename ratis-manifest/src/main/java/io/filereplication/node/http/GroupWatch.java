@@ -113,7 +113,8 @@ final class GroupWatch {
         long age = before == null ? 0 : now - before.nanos();
         Set<NodeId> strangers = replies.keySet().stream().filter(isStranger).collect(Collectors.toSet());
         long due = before != null && age >= LATE.toNanos() ? before.group().committedIndex() : -1;
-        GroupOverview overview = new GroupOverview(replies, strangers, due);
+        GroupOverview overview =
+                new GroupOverview(replies, strangers, members.get().slow(), due);
         Map<NodeId, Duration> contacts = new HashMap<>();
         overview.silent().keySet().forEach(id -> sinceAnswer.apply(id).ifPresent(since -> contacts.put(id, since)));
         Map<NodeId, Map<NodeId, Long>> rates =

@@ -41,6 +41,7 @@ record StatusPage(
     /** The state of one member. The sign makes it readable without colours. */
     private enum State {
         DOWN("✖", "bad", "does not answer"),
+        SLOW("…", "wait", "answers late"),
         STRANGER("✖", "bad", "another history"),
         PROBLEM("✖", "bad", "has a problem"),
         BEHIND("…", "wait", "catching up"),
@@ -212,7 +213,11 @@ record StatusPage(
 
     private Html silentMember(NodeId id) {
         Duration since = sample.sinceAnswer().get(id);
-        return row(id, State.DOWN, UNKNOWN, since == null ? "never" : duration(since) + " ago");
+        return row(
+                id,
+                group().isSlow(id) ? State.SLOW : State.DOWN,
+                UNKNOWN,
+                since == null ? "never" : duration(since) + " ago");
     }
 
     private Html member(NodeStatus node) {

@@ -30,6 +30,6 @@ class ClusterWaitTest {
     }
 
     private static WriteOutlook replying(int voters) {
-        return new WriteOutlook(3, voters, voters, List.of());
+        return new WriteOutlook(3, voters, voters, List.of(), 0);
     }
 }

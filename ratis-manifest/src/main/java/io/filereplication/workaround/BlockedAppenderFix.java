@@ -1,0 +1,105 @@
+package io.filereplication.workaround;
+
+import io.filereplication.time.Deadline;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.apache.ratis.grpc.server.GrpcLogAppender;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.io.grpc.stub.CallStreamObserver;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Keeps a leader's heartbeats going while a slow link carries its entries. In Ratis 3.3.0, one thread sends both, and
+ * waits without a limit until the stream of entries has room. A large entry on a slow link therefore causes an
+ * election, and then another one with each attempt.
+ *
+ * <p>The fix drops a request for which the stream has no room before a heartbeat is due. Ratis repeats it like any lost
+ * request.
+ */
+public final class BlockedAppenderFix {
+    private BlockedAppenderFix() {}
+
+    /** Call this about once a second, because Ratis opens a new stream after each error. Never blocks. */
+    public static void apply(RaftServer.Division division) {
+        Duration maxWait = Duration.ofMillis(division.properties().minRpcTimeoutMs() / 4);
+        PrivateAccess.APPEND_STREAM.use(division, ratis -> {
+            Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
+            if (leader == null) {
+                return;
+            }
+            for (Object appender : ((Stream<?>) ratis.call(leader, "getLogAppenders")).toList()) {
+                Object streams =
+                        appender instanceof GrpcLogAppender ? ratis.call(appender, "appendLogRequestObserver") : null;
+                if (streams != null
+                        && ratis.call(streams, "heartbeat") != null
+                        && ratis.call(streams, "appendLog") instanceof CallStreamObserver<?> entries
+                        && !(entries instanceof DroppingStream)) {
+                    ratis.set(streams, "appendLog", new DroppingStream<>(entries, maxWait));
+                }
+            }
+        });
+    }
+
+    /** Only the appender's thread uses it, and polls {@link #isReady} before each request. */
+    private static final class DroppingStream<T> extends CallStreamObserver<T> {
+        private final CallStreamObserver<T> stream;
+        private final Duration maxWait;
+        /** Null while the stream has room. */
+        private @Nullable Deadline wait;
+
+        DroppingStream(CallStreamObserver<T> stream, Duration maxWait) {
+            this.stream = stream;
+            this.maxWait = maxWait;
+        }
+
+        @Override
+        public boolean isReady() {
+            if (stream.isReady()) {
+                wait = null;
+                return true;
+            }
+            if (wait == null) {
+                wait = new Deadline(System::nanoTime, maxWait);
+            }
+            return wait.isOver();
+        }
+
+        @Override
+        public void onNext(T request) {
+            if (wait == null) {
+                stream.onNext(request);
+            }
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            stream.onError(failure);
+        }
+
+        @Override
+        public void onCompleted() {
+            stream.onCompleted();
+        }
+
+        @Override
+        public void setOnReadyHandler(Runnable handler) {
+            stream.setOnReadyHandler(handler);
+        }
+
+        @Override
+        public void disableAutoInboundFlowControl() {
+            stream.disableAutoInboundFlowControl();
+        }
+
+        @Override
+        public void request(int count) {
+            stream.request(count);
+        }
+
+        @Override
+        public void setMessageCompression(boolean isEnabled) {
+            stream.setMessageCompression(isEnabled);
+        }
+    }
+}
