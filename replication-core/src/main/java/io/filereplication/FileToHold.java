@@ -1,7 +1,9 @@
 package io.filereplication;
 
+import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A file that is about to be registered. Its origin first sends it to other nodes in a hold request.
@@ -14,6 +16,8 @@ import java.util.Objects;
  * @param putAt names the put, by the time on its origin's clock. A holder's hash counts only for an entry with this
  *     origin and this creation time. The times are compared for equality, so the clocks need not agree.
  *     {@link Instant#EPOCH} if the request names no put
+ * @param inline all bytes of the file if they travel in the request, or null if the member fetches them. They are not
+ *     verified against {@code sha256} yet. Read only a duplicate
  */
 @Internal
 public record FileToHold(
@@ -23,7 +27,21 @@ public record FileToHold(
         Attributes attributes,
         boolean mayTrust,
         boolean isUpload,
-        Instant putAt) {
+        Instant putAt,
+        @Nullable ByteBuffer inline) {
+    /** A file that the member fetches. */
+    @Internal
+    public FileToHold(
+            FilePath path,
+            Sha256 sha256,
+            long sizeBytes,
+            Attributes attributes,
+            boolean mayTrust,
+            boolean isUpload,
+            Instant putAt) {
+        this(path, sha256, sizeBytes, attributes, mayTrust, isUpload, putAt, null);
+    }
+
     /** A request that names no put. */
     @Internal
     public FileToHold(
@@ -54,7 +72,12 @@ public record FileToHold(
 
     @Internal
     public FileToHold withTrust(boolean may) {
-        return new FileToHold(path, sha256, sizeBytes, attributes, may, isUpload, putAt);
+        return new FileToHold(path, sha256, sizeBytes, attributes, may, isUpload, putAt, inline);
+    }
+
+    @Internal
+    public FileToHold withInline(ByteBuffer bytes) {
+        return new FileToHold(path, sha256, sizeBytes, attributes, mayTrust, isUpload, putAt, bytes);
     }
 
     /** Returns this request in the form that every build understands. */
@@ -70,6 +93,10 @@ public record FileToHold(
         Objects.requireNonNull(attributes, "attributes");
         if (sizeBytes < 0) {
             throw new IllegalArgumentException("Size " + sizeBytes + " of " + path + " is negative");
+        }
+        if (inline != null && (isUpload || inline.remaining() != sizeBytes)) {
+            throw new IllegalArgumentException(
+                    "The " + inline.remaining() + " inline bytes of " + path + " are not the complete file");
         }
     }
 }

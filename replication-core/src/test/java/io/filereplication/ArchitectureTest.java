@@ -54,7 +54,7 @@ class ArchitectureTest {
                     store,   root trash disk time log
                     wire,    root
                     fetch,   root wire store disk time log
-                    serve,   root wire store disk time log
+                    serve,   root fetch wire store disk time log
                     pull,    root fetch store disk time log
                     snapshot, root fetch store disk time log
                     """)

@@ -190,7 +190,7 @@ final class GroupFiles {
                 context.self(),
                 members,
                 manifest,
-                this::hold,
+                fileServer.withInlineFiles(this::hold, fetcher::inlineCapacity),
                 health,
                 context.newScheduler("hold", WriteQuorum.WORKERS),
                 context.node().settings.fetch().progressTimeout(),

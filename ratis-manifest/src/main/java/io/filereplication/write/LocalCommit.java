@@ -68,7 +68,7 @@ final class LocalCommit {
     private enum State {
         /** The caller adds files. */
         OPEN,
-        /** This node makes the bytes durable. Meanwhile the other voters fetch them, and the condition is checked. */
+        /** This node makes the bytes durable. Meanwhile the other voters receive them, and the condition is checked. */
         SYNCING,
         /** The bytes are durable here. The holders or the check of the condition may still be missing. */
         AWAITS_QUORUM,
@@ -257,9 +257,22 @@ final class LocalCommit {
             // This time names the put. The creation time of a move or a restore would also name its repetition.
             Instant at = draft.older.contains(put.path()) ? openedAt : put.createdAt();
             var file = new FileToHold(put.path(), put.sha256(), put.sizeBytes(), put.attributes(), false, false, at);
-            holders.add(reused.contains(put.path()) ? file.trusting() : file, counted.contains(put.path()));
+            if (isNew(put)) {
+                holders.addNew(file);
+            } else {
+                holders.add(reused.contains(put.path()) ? file.trusting() : file, counted.contains(put.path()));
+            }
         }
         return holders;
+    }
+
+    /** Returns false if the members may have the content from an earlier attempt, another path or an earlier put. */
+    private boolean isNew(Change.Put put) {
+        FileEntry present = node.manifest().get(put.path());
+        return need == null
+                && counted.contains(put.path())
+                && !reused.contains(put.path())
+                && (present == null || !present.hasContent(put.sha256(), put.sizeBytes()));
     }
 
     Change change() {

@@ -249,7 +249,7 @@ final class Life {
                 new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
                 random.split());
         apply.listen(application.after(world.variant().listener(made, node)), made);
-        makeClient(made, watched.watchingPeers(real), health, random);
+        makeClient(made, server.withInlineFiles(watched.watchingPeers(real), real::inlineCapacity), health, random);
         kernel.spawn(process, "apply", () -> apply.run(made));
         long unknown = world.faults().chance(30) ? world.faults().between(1, 8_000_000_000L) : 0;
         kernel.at(unknown, () -> kernel.spawn(process, "members", this::membersBecomeKnown));

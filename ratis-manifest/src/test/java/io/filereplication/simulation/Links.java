@@ -23,6 +23,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Links {
     private static final long READ_NANOS = 50_000_000;
+    private static final int LONG_REQUEST_BYTES = 4 << 10;
 
     /** One of the connections between two nodes, in the direction of the responses. */
     record Connection(NodeId from, NodeId to, Lane lane) {}
@@ -48,6 +49,8 @@ final class Links {
         private boolean isWithinMessage;
         private int responses;
         private boolean isRetired;
+        /** The opposite direction, once it has carried a request. */
+        private @Nullable Socket requests;
 
         private Socket(Connection connection, SilenceLimit silenceLimit) {
             this.connection = connection;
@@ -173,6 +176,24 @@ final class Links {
                 .messages
                 .add(new Message(bytes, isDropped, onEnd));
         plan();
+    }
+
+    /**
+     * Like {@link #carry}, for a request. Only a long one, and those behind it, take time on the links. As over TCP, it
+     * still arrives after its sender has closed the connection.
+     */
+    void carryRequest(Socket socket, int bytes, Runnable onEnd) {
+        if (bytes < LONG_REQUEST_BYTES && !flows.containsKey(socket.requests)) {
+            onEnd.run();
+            return;
+        }
+        if (socket.requests == null) {
+            Connection responses = socket.connection;
+            socket.requests = new Socket(
+                    new Connection(responses.to(), responses.from(), responses.lane()),
+                    new SilenceLimit(Duration.ZERO, Duration.ZERO));
+        }
+        carry(socket.requests, bytes, () -> false, onEnd);
     }
 
     /** Returns the socket for one more response, which must release it. */

@@ -162,7 +162,9 @@ final class Network {
             if (faults.happens(FaultKind.REQUEST_LOST)) {
                 exchange.nothingWillCome(FaultKind.REQUEST_LOST);
             } else {
-                target.receive(ByteBuffer.wrap(bytes).asReadOnlyBuffer(), exchange, delay(peer, lane));
+                exchange.carryRequest(
+                        bytes.length,
+                        () -> target.receive(ByteBuffer.wrap(bytes).asReadOnlyBuffer(), exchange, delay(peer, lane)));
             }
             return exchange;
         }

@@ -82,6 +82,11 @@ final class SimulatedExchange implements PeerTransport.Response {
         this.onClose = onClose;
     }
 
+    /** Runs {@code onEnd} when the request has passed the links. */
+    void carryRequest(int bytes, Runnable onEnd) {
+        network.links().carryRequest(socket, bytes, onEnd);
+    }
+
     /** The request got lost, or whoever would answer did. */
     void nothingWillCome(FaultKind why) {
         lost = why;

@@ -47,6 +47,52 @@ final class SlowLinksTest {
         assertThat(group.mostReceivedCopies()).isBetween(1.0, MAX_COPIES);
     }
 
+    /** The simulated log has no delay, so a put takes only the round trips of its bytes. */
+    @ParameterizedTest
+    @CsvSource({"4", "128"})
+    void theBytesOfASmallPutTakeOneRoundTrip(int kib) {
+        Group group = new Group(3, 3, 100_000, 300);
+        long[] nanos = {0};
+        group.run(() -> {
+            group.put(1, 1, kib);
+            group.put(1, 1, kib);
+            long startNanos = group.kernel.now();
+            group.put(1, 1, kib);
+            nanos[0] = group.kernel.now() - startNanos;
+        });
+
+        assertThat(Duration.ofNanos(nanos[0])).isBetween(Duration.ofMillis(300), Duration.ofMillis(599));
+        assertThat(group.mostReceivedCopies()).isBetween(1.0, MAX_COPIES);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3, 256, 600", "5, 256, 100", "5, 1000, 20"})
+    void holdRequestsCarryNoMoreBytesThanTheLinkTakesInTime(int voters, int kbit, int roundTripMillis) {
+        Group group = new Group(voters, voters, kbit, roundTripMillis);
+        group.run(() -> {
+            for (int kib : new int[] {4, 4, 128, 8, 16, 32, 64, 128}) {
+                group.put(1, 1, kib);
+            }
+            group.put(1, 20, 8);
+        });
+
+        assertThat(group.mostReceivedCopies()).isBetween(1.0, MAX_COPIES);
+    }
+
+    @Test
+    void aLinkThatBecomesSlowCostsOneInlineCopyAndMakesNoPeerUnreachable() {
+        Group group = new Group(3, 3, 100_000, 20);
+        group.run(() -> {
+            group.put(1, 1, 128);
+            group.links.limit(group.node(1).id(), 32_000);
+            for (int i = 0; i < 3; i++) {
+                group.put(1, 1, 128);
+            }
+        });
+
+        assertThat(4 * group.mostReceivedCopies()).isBetween(4.0, 5.1);
+    }
+
     @ParameterizedTest
     @CsvSource({"3, 1000", "3, 256", "5, 256"})
     @Tag("slow")

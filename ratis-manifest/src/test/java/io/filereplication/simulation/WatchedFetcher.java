@@ -88,7 +88,8 @@ final class WatchedFetcher implements Fetcher {
                 item.stripes(),
                 item.end(),
                 item.onAppended(),
-                item.onSignOfLife());
+                item.onSignOfLife(),
+                item.inline());
     }
 
     private void remember(NodeId peer, FetchItem item, FetchOutcome outcome) {

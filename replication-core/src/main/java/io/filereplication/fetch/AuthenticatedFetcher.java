@@ -12,6 +12,7 @@ import io.filereplication.time.Scheduler;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.Credentials;
 import io.filereplication.wire.ProofFailure;
+import io.filereplication.wire.Protocol;
 import io.filereplication.wire.RefusalCode;
 import io.filereplication.wire.ResponseMessage;
 import io.filereplication.wire.WantedRange;
@@ -102,6 +103,12 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             // Waits until the bandwidth limit is no longer exceeded. Bytes are charged after they arrive, so without
             // this wait, fetches that are cancelled repeatedly could starve all others.
             waiting.forBandwidth(incoming, peer, 0);
+            for (FileReception file : files) {
+                int inlineBytes = file.receiveInline();
+                if (inlineBytes > 0) {
+                    waiting.forBandwidth(incoming, peer, inlineBytes);
+                }
+            }
             Stripes stripes = items.get(0).stripes();
             if (stripes != null && items.size() == 1) {
                 fetchStriped(peer, files, stripes, waiting);
@@ -258,7 +265,11 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
 
     @Override
     public List<HoldAnswer> hold(NodeId peer, List<FileToHold> files) throws FetchException, InterruptedException {
-        ResponseMessage reply = callAndRecordFailure(peer, session -> session.hold(files));
+        long inlineBytes = files.stream()
+                .filter(file -> file.inline() != null)
+                .mapToLong(FileToHold::sizeBytes)
+                .sum();
+        ResponseMessage reply = callAndRecordFailure(peer, session -> session.hold(files), inlineBytes);
         if (reply instanceof ResponseMessage.Held held) {
             return held.files();
         }
@@ -272,10 +283,16 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         throw rejected(peer, "to hold " + files.size() + " files", reply);
     }
 
+    /** See {@link ClientSession#inlineCapacity}; 0 before the first handshake with {@code peer}. Never blocks. */
+    public int inlineCapacity(NodeId peer, List<FileToHold> files) {
+        ClientSession session = sessions.latest(peer);
+        return session == null ? 0 : session.inlineCapacity(files);
+    }
+
     @Override
     public List<SnapshotOffer> snapshots(NodeId peer, @Nullable SnapshotId lease)
             throws FetchException, InterruptedException {
-        ResponseMessage reply = callAndRecordFailure(peer, session -> session.snapshots(lease));
+        ResponseMessage reply = callAndRecordFailure(peer, session -> session.snapshots(lease), 0);
         if (reply instanceof ResponseMessage.Offered offered) {
             return offered.snapshots();
         }
@@ -300,13 +317,18 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
      * log.
      */
     private ResponseMessage callAndRecordFailure(
-            NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory)
+            NodeId peer, Function<ClientSession, ClientSession.Request> requestFactory, long inlineBytes)
             throws FetchException, InterruptedException {
         try {
             ResponseMessage reply = call(peer, requestFactory);
             failureLog.responded(peer);
             return reply;
         } catch (FetchException e) {
+            if (e instanceof SilentPeerException && inlineBytes > Protocol.INLINE_BYTES_OF_ANY_LINK) {
+                // The link may have become slow. The repetition has no bytes, and shows whether the peer is alive.
+                throw new FetchException(
+                        FetchException.Kind.BUSY, peer + " did not take " + inlineBytes + " bytes in time", e);
+            }
             if (isUnreachable(peer, e)) {
                 health.failed(peer);
                 if (!closed) {

@@ -35,6 +35,7 @@ import org.jspecify.annotations.Nullable;
  *     meanwhile
  * @param onAppended gets the number of bytes of each append, so that metrics show the progress of a long fetch
  * @param onSignOfLife is called about twice a second while the fetch waits for a chunk and its peer is alive
+ * @param inline the unverified bytes of the whole file, if the peer has already sent them in its hold request
  */
 public record FetchItem(
         FileEntry entry,
@@ -44,11 +45,12 @@ public record FetchItem(
         @Internal @Nullable Stripes stripes,
         @Internal LongSupplier end,
         @Internal LongConsumer onAppended,
-        @Internal Consumer<SignOfLife> onSignOfLife) {
+        @Internal Consumer<SignOfLife> onSignOfLife,
+        @Internal @Nullable ByteBuffer inline) {
     /** Creates an item that comes from one peer. */
     @Internal
     public FetchItem(FileEntry entry, PartialFile destination, PrefixHasher hasher, BooleanSupplier cancelled) {
-        this(entry, destination, hasher, cancelled, null, entry::sizeBytes, bytes -> {}, sign -> {});
+        this(entry, destination, hasher, cancelled, null, entry::sizeBytes, bytes -> {}, sign -> {}, null);
     }
 
     @Internal
@@ -64,19 +66,25 @@ public record FetchItem(
     /** Returns a copy that fetches ranges from the peers of {@code others} in parallel. */
     @Internal
     public FetchItem with(@Nullable Stripes others) {
-        return new FetchItem(entry, destination, hasher, cancelled, others, end, onAppended, onSignOfLife);
+        return new FetchItem(entry, destination, hasher, cancelled, others, end, onAppended, onSignOfLife, inline);
     }
 
     /** Returns a copy that ends at the chunk boundary {@code offset}. */
     @Internal
     public FetchItem upTo(LongSupplier offset) {
-        return new FetchItem(entry, destination, hasher, cancelled, stripes, offset, onAppended, onSignOfLife);
+        return new FetchItem(entry, destination, hasher, cancelled, stripes, offset, onAppended, onSignOfLife, inline);
     }
 
     /** Returns a copy that reports its signs of life to {@code listener}. */
     @Internal
     public FetchItem watchedBy(Consumer<SignOfLife> listener) {
-        return new FetchItem(entry, destination, hasher, cancelled, stripes, end, onAppended, listener);
+        return new FetchItem(entry, destination, hasher, cancelled, stripes, end, onAppended, listener, inline);
+    }
+
+    /** Returns a copy that needs no request, unless {@code bytes} is null. */
+    @Internal
+    public FetchItem withInline(@Nullable ByteBuffer bytes) {
+        return new FetchItem(entry, destination, hasher, cancelled, stripes, end, onAppended, onSignOfLife, bytes);
     }
 
     /**

@@ -8,6 +8,7 @@ import io.filereplication.fetch.FetchException.Kind;
 import io.filereplication.wire.Protocol;
 import io.filereplication.wire.ResponseMessage;
 import java.nio.ByteBuffer;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Receives one file. Hashes each chunk, compares the hash, and only then appends the chunk. */
@@ -139,6 +140,16 @@ final class FileReception {
         if (position() == end()) {
             outcome = new FetchOutcome.Received(received());
         }
+    }
+
+    /** Handles the item's inline bytes like the only frame of the file, and returns their number. */
+    int receiveInline() {
+        ByteBuffer inline = item.inline();
+        if (inline == null) {
+            return 0;
+        }
+        frame(peer, new ResponseMessage.Frame(0, 0, inline.remaining(), entry().sha256(), List.of(inline.duplicate())));
+        return inline.remaining();
     }
 
     private void finishWithoutThePeer() {

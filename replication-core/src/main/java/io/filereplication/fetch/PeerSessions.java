@@ -132,6 +132,15 @@ final class PeerSessions {
         return null;
     }
 
+    /** The latest session with {@code server}, which may need a renewal, or null. Never blocks. */
+    @Nullable
+    ClientSession latest(NodeId server) {
+        Peer peer = peers.computeIfAbsent(server, key -> new Peer());
+        synchronized (peer) {
+            return peer.session;
+        }
+    }
+
     /** Sends a request of {@code session}. */
     Exchange send(NodeId server, ClientSession session, ClientSession.Request request, Lane lane)
             throws FetchException, InterruptedException {

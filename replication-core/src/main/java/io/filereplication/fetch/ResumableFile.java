@@ -89,7 +89,15 @@ public final class ResumableFile {
     /** The request for the missing bytes; see {@link FetchItem#onAppended}. */
     public FetchItem item(LongConsumer onAppended, BooleanSupplier cancelled) {
         return new FetchItem(
-                partial.entry(), partial, hasher, cancelled, null, partial.entry()::sizeBytes, onAppended, sign -> {});
+                partial.entry(),
+                partial,
+                hasher,
+                cancelled,
+                null,
+                partial.entry()::sizeBytes,
+                onAppended,
+                sign -> {},
+                null);
     }
 
     /**

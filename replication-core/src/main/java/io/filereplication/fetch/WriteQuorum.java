@@ -131,6 +131,12 @@ public final class WriteQuorum {
     public interface Peers {
         /** Blocks until the member has responded, and returns one result for each file. */
         List<HoldAnswer> hold(NodeId member, List<FileToHold> files) throws FetchException, InterruptedException;
+
+        /** The same, where the request may carry the bytes of {@code unsent}, which are among {@code files}. */
+        default List<HoldAnswer> hold(NodeId member, List<FileToHold> files, Set<FileToHold> unsent)
+                throws FetchException, InterruptedException {
+            return hold(member, files);
+        }
     }
 
     /**
@@ -211,7 +217,12 @@ public final class WriteQuorum {
 
         /** Adds a file. {@code isHere} is true if this node holds the file, and will keep it. */
         public void add(FileToHold file, boolean isHere) {
-            files.add(new Wanted(this, file, isHere));
+            files.add(new Wanted(this, file, isHere, false));
+        }
+
+        /** Adds a file whose content only this node has, so that the first request to each voter may carry it. */
+        public void addNew(FileToHold file) {
+            files.add(new Wanted(this, file, true, true));
         }
 
         /**
@@ -249,6 +260,7 @@ public final class WriteQuorum {
         final Need need;
         final FileToHold file;
         final boolean isHere;
+        final boolean isNew;
         /** Voters that have not been sent a request for this file yet. */
         final Deque<NodeId> next = new ArrayDeque<>();
 
@@ -262,10 +274,11 @@ public final class WriteQuorum {
         /** True if the voters have changed, and the file is being requested again from the new voters. */
         boolean isSuperseded;
 
-        Wanted(Need need, FileToHold file, boolean isHere) {
+        Wanted(Need need, FileToHold file, boolean isHere, boolean isNew) {
             this.need = need;
             this.file = file;
             this.isHere = isHere;
+            this.isNew = isNew;
         }
 
         boolean isOver() {
@@ -297,6 +310,8 @@ public final class WriteQuorum {
         boolean isReplaced;
         /** True if the member will never hold the file. */
         boolean isRejected;
+        /** True after the first response or failure. */
+        boolean isRepeated;
 
         HoldRequest(Wanted wanted, Member member, long now) {
             this.wanted = wanted;
@@ -306,6 +321,11 @@ public final class WriteQuorum {
 
         FileToHold file() {
             return wanted.verified.contains(member.id) ? wanted.file.withTrust(true) : wanted.file;
+        }
+
+        /** Bulk work gains nothing from one round trip less, and the tag over inline bytes costs processor time. */
+        boolean mayCarryBytes() {
+            return wanted.isNew && !isRepeated && !wanted.need.isBulk;
         }
 
         /** Returns true if the member's progress on other files counts for this one. */
@@ -495,7 +515,7 @@ public final class WriteQuorum {
             need.earlier = new Need(need.copies, need.isBulk);
             need.earlier.files.addAll(need.files);
             need.files.forEach(old -> old.isSuperseded = true);
-            need.files.replaceAll(old -> new Wanted(need, old.file, old.isHere));
+            need.files.replaceAll(old -> new Wanted(need, old.file, old.isHere, false));
             need.missing = 0;
         }
         var unused = begin(List.of(need));
@@ -687,7 +707,12 @@ public final class WriteQuorum {
         try {
             if (!requests.isEmpty()) {
                 List<HoldAnswer> responses = peers.hold(
-                        member.id, requests.stream().map(HoldRequest::file).toList());
+                        member.id,
+                        requests.stream().map(HoldRequest::file).toList(),
+                        requests.stream()
+                                .filter(HoldRequest::mayCarryBytes)
+                                .map(HoldRequest::file)
+                                .collect(Collectors.toSet()));
                 keepsUp = isFull(requests);
                 for (int i = 0; i < requests.size(); i++) {
                     keepsUp &= responses.get(i).state() == HoldAnswer.State.HELD
@@ -856,6 +881,7 @@ public final class WriteQuorum {
 
     private void retryLater(HoldRequest request, Backoff backoff, String why) {
         request.isPending = false;
+        request.isRepeated = true;
         request.wanted.need.reasons.put(request.member.id, why);
         request.pause = backoff.after(request.pause);
         scheduler.schedule(request.pause, () -> {

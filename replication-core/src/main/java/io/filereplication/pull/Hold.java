@@ -2,6 +2,7 @@ package io.filereplication.pull;
 
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
@@ -26,6 +27,11 @@ final class Hold {
     final long createdNanos;
     long requestedNanos;
     boolean isRunning;
+    /**
+     * The bytes from the request. Set only for a hold that starts at once, so that waiting holds need little memory.
+     */
+    @Nullable
+    ByteBuffer inline;
     /** Completes when the pull has finished or dropped this request. */
     final CompletableFuture<Outcome> ended = new CompletableFuture<>();
 
@@ -51,6 +57,14 @@ final class Hold {
     Job.@Nullable Verdict verdict() {
         Outcome outcome = outcome();
         return outcome == null ? null : outcome.verdict();
+    }
+
+    /** Hands the inline bytes to the job, because this object is remembered for minutes. */
+    @Nullable
+    ByteBuffer takeInline() {
+        ByteBuffer bytes = inline;
+        inline = null;
+        return bytes;
     }
 
     /** Returns true if a put still waits for this file. */

@@ -36,10 +36,10 @@ import org.slf4j.LoggerFactory;
  * promises to hold them until the current round of the manifest is over, which takes a log entry. The bytes of a put
  * are therefore on several disks before the commit. Each file is a {@link Pull} that ends at <em>kept</em>.
  *
- * <p>A few small files are fetched at once, along the route of the {@code HoldRouter}. Larger files and batches of
- * small files wait in the queue, and come along their chain. If a fetch takes long, the response reports its progress,
- * and the requester polls by repeating its request. So the time of a response depends neither on the amount of data nor
- * on the rate of the link.
+ * <p>A few small files are fetched at once, along the route of the {@code HoldRouter}, unless the request carries their
+ * bytes. Larger files and batches of small files wait in the queue, and come along their chain. If a fetch takes long,
+ * the response reports its progress, and the requester polls by repeating its request. So the time of a response
+ * depends neither on the amount of data nor on the rate of the link.
  *
  * <p>A hold counts for a put only if its hash began after the first request of that put. A put that arrives during the
  * hold of an equal put therefore needs one more hold, which it shares with the other late puts.
@@ -273,6 +273,7 @@ final class HoldRequests {
             item.await(hold, parts.nanoTime());
             item.isAtOnce = item.isSmall() && !isBatch && !hold.isRunning && pulls.canTakeAtOnce();
             if (item.isAtOnce) {
+                hold.inline = item.file.inline();
                 atOnce.add(hold);
             }
         }

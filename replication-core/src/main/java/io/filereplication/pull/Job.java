@@ -3,6 +3,7 @@ package io.filereplication.pull;
 import io.filereplication.FileEntry;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -27,6 +28,7 @@ record Job(Purpose purpose, List<Item> items) {
      * One file of a job. Compare items by identity.
      *
      * @param progress the worker adds to it for a hold; see {@link Hold#progress}
+     * @param inline the bytes of the file, if its hold request has carried them
      * @param isCancelled set when the pull ends. The worker then deletes the partial file
      */
     record Item(
@@ -35,9 +37,16 @@ record Job(Purpose purpose, List<Item> items) {
             long queuedAtNanos,
             Findings findings,
             AtomicLong progress,
+            @Nullable ByteBuffer inline,
             AtomicBoolean isCancelled) {
-        Item(FileEntry entry, Occasion occasion, long queuedAtNanos, Findings findings, AtomicLong progress) {
-            this(entry, occasion, queuedAtNanos, findings, progress, new AtomicBoolean());
+        Item(
+                FileEntry entry,
+                Occasion occasion,
+                long queuedAtNanos,
+                Findings findings,
+                AtomicLong progress,
+                @Nullable ByteBuffer inline) {
+            this(entry, occasion, queuedAtNanos, findings, progress, inline, new AtomicBoolean());
         }
     }
 

@@ -271,7 +271,8 @@ final class PullAttempt {
         if (watch == null || !(route instanceof Route.Relayed)) {
             stripes = stripes(peer);
             return file().item(bytes -> count(sender(peer), bytes), this::isStopped)
-                    .with(stripes);
+                    .with(stripes)
+                    .withInline(item.inline());
         }
         return file().item(
                         bytes -> {

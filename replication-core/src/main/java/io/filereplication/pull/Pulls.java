@@ -449,9 +449,15 @@ final class Pulls {
             if (pull.state instanceof Queued queued) {
                 Hold hold = queued.hold();
                 Job.Item item = hold == null
-                        ? new Job.Item(pull.entry, pull.occasion, queued.sinceNanos(), pull.findings, new AtomicLong())
+                        ? new Job.Item(
+                                pull.entry, pull.occasion, queued.sinceNanos(), pull.findings, new AtomicLong(), null)
                         : new Job.Item(
-                                hold.entry, Occasion.HOLD, queued.sinceNanos(), Job.Findings.NONE, hold.progress);
+                                hold.entry,
+                                Occasion.HOLD,
+                                queued.sinceNanos(),
+                                Job.Findings.NONE,
+                                hold.progress,
+                                hold.takeInline());
                 become(pull, new Running(purpose, item, hold, members.changes()), "a worker is free");
                 items.add(item);
             }

@@ -1,6 +1,7 @@
 package io.filereplication.serve;
 
 import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
 import io.filereplication.NodeId;
 import io.filereplication.OpenFile;
 import io.filereplication.PrefixDigests;
@@ -97,6 +98,24 @@ final class FileSender {
             }
         }
         response.trailer();
+    }
+
+    /** Reads a small file for a hold request. Returns null if that fails; the peer's fetch then reports the reason. */
+    @Nullable
+    ByteBuffer read(NodeId peer, FileToHold small) {
+        var whole = new WantedRange(small.path(), small.sha256(), small.sizeBytes(), 0, small.sizeBytes(), false);
+        try {
+            if (files.open(small.path(), small.sha256(), small.sizeBytes())
+                    instanceof LocalFiles.Opening.Opened opened) {
+                try (OpenFile file = opened.file()) {
+                    ByteBuffer bytes = ByteBuffer.allocate((int) small.sizeBytes());
+                    return readFully(peer, whole, file, bytes, 0) ? bytes.flip() : null;
+                }
+            }
+        } catch (StorageException | InterruptedIOException e) {
+            LOG.debug("{}: cannot read {} for a hold request", log, small.path(), e);
+        }
+        return null;
     }
 
     /** Returns the reason why the item is rejected, or null if it was served. */

@@ -7,6 +7,7 @@ import io.filereplication.ManifestView;
 import io.filereplication.Membership;
 import io.filereplication.NodeId;
 import io.filereplication.SnapshotOffer;
+import io.filereplication.fetch.WriteQuorum;
 import io.filereplication.log.NodeLog;
 import io.filereplication.store.FileSource;
 import io.filereplication.store.SnapshotSource;
@@ -32,6 +33,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.function.Predicate;
+import java.util.function.ToIntBiFunction;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -55,7 +57,7 @@ public final class FileServer implements AutoCloseable {
     private final ServerSessions sessions;
     private final Membership members;
     /** Null if this server sends snapshots. */
-    private final @Nullable Holder holder;
+    private final @Nullable HoldHandler holdHandler;
     /** Null if this server sends the files of a group. */
     private final @Nullable SnapshotSource snapshots;
 
@@ -85,7 +87,7 @@ public final class FileServer implements AutoCloseable {
             FileSource files,
             Membership members,
             Predicate<FileEntry> verifySoon,
-            Holder holder,
+            HoldHandler holdHandler,
             ServeCapacity capacity,
             RandomGenerator random) {
         this(
@@ -98,7 +100,7 @@ public final class FileServer implements AutoCloseable {
                             && entry.hasContent(wanted.sha256(), wanted.sizeBytes())
                             && verifySoon.test(entry);
                 },
-                holder,
+                holdHandler,
                 null,
                 capacity,
                 random);
@@ -109,7 +111,7 @@ public final class FileServer implements AutoCloseable {
             Membership members,
             FileSource files,
             Predicate<WantedRange> isHashedSoon,
-            @Nullable Holder holder,
+            @Nullable HoldHandler holdHandler,
             @Nullable SnapshotSource snapshots,
             ServeCapacity capacity,
             RandomGenerator random) {
@@ -117,7 +119,7 @@ public final class FileServer implements AutoCloseable {
         this.scheduler = capacity.scheduler;
         this.sessions = new ServerSessions(credentials, members, scheduler::nanoTime, random);
         this.members = members;
-        this.holder = holder;
+        this.holdHandler = holdHandler;
         this.snapshots = snapshots;
         this.log = NodeLog.of(credentials.self(), credentials.group(), scheduler);
         this.sender = new FileSender(files, isHashedSoon, capacity, counters, log);
@@ -238,8 +240,8 @@ public final class FileServer implements AutoCloseable {
             if (kind == MessageKind.REQUEST) {
                 return send(request, request.items(), out);
             }
-            if (kind == MessageKind.HOLD && holder != null) {
-                return hold(request, holder, out);
+            if (kind == MessageKind.HOLD && holdHandler != null) {
+                return hold(request, holdHandler, out);
             }
             if (kind == MessageKind.SNAPSHOTS && snapshots != null) {
                 return offer(request, snapshots.offered(peer, request.lease()), out);
@@ -261,7 +263,8 @@ public final class FileServer implements AutoCloseable {
         return rejectAll(request, RefusalCode.BUSY, out);
     }
 
-    private boolean hold(ProvenRequest request, Holder holds, WatchedChannel out) throws IOException, WireException {
+    private boolean hold(ProvenRequest request, HoldHandler holds, WatchedChannel out)
+            throws IOException, WireException {
         NodeId peer = request.client();
         try (Permits.Permit permit = capacity.holds.enter(peer)) {
             if (permit != null) {
@@ -276,7 +279,8 @@ public final class FileServer implements AutoCloseable {
         return rejectAll(request, RefusalCode.BUSY, out);
     }
 
-    private List<HoldAnswer> holdFiles(Holder holds, NodeId peer, List<FileToHold> files) throws InterruptedException {
+    private List<HoldAnswer> holdFiles(HoldHandler holds, NodeId peer, List<FileToHold> files)
+            throws InterruptedException {
         boolean isOneLargeFile = files.size() == 1
                 && !files.get(0).isUpload()
                 && files.get(0).sizeBytes() > Protocol.SMALL_RESPONSE_BYTES;
@@ -349,6 +353,22 @@ public final class FileServer implements AutoCloseable {
         out.sendWatched(message, timeout, counters.stalledReaders::increment);
     }
 
+    /**
+     * Returns {@code peers} with the ability to send this server's small files inside hold requests. These files count
+     * as served, and are not sent while the server is paused.
+     *
+     * @param requestCapacity the number of inline bytes that a member accepts in a request for the given files
+     */
+    public WriteQuorum.Peers withInlineFiles(
+            WriteQuorum.Peers peers, ToIntBiFunction<NodeId, List<FileToHold>> requestCapacity) {
+        return new InlineFiles(
+                peers,
+                (member, files) -> paused ? 0 : requestCapacity.applyAsInt(member, files),
+                sender,
+                capacity,
+                counters);
+    }
+
     /** Counters and current state of this server. */
     public ServeStats stats() {
         return counters.snapshot(paused, capacity.unserved(), sessions.provenByNode(), sessions.unproven());
@@ -396,7 +416,7 @@ public final class FileServer implements AutoCloseable {
 
     /** Handles hold requests: stores files that a member is about to register. */
     @FunctionalInterface
-    public interface Holder {
+    public interface HoldHandler {
         /**
          * Promises to hold these files. Fetches missing small files from {@code requester} first, and larger ones in
          * the background. Blocks on the network and the disk.

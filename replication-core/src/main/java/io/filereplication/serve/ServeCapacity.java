@@ -55,6 +55,7 @@ public final class ServeCapacity {
     final BandwidthLimits<NodeId> outgoing;
     final Scheduler scheduler;
     final TransferBuffers buffers = new TransferBuffers();
+    final InlineWindows inlineWindows = new InlineWindows();
     /** Permits for rejections sent to members, and for snapshot lists, which are equally short. */
     final Permits refusals;
     /**

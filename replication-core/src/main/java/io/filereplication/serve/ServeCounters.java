@@ -71,12 +71,20 @@ final class ServeCounters {
         of(member).bytes.add(count);
     }
 
+    long sentBytes(NodeId member) {
+        return of(member).bytes.sum();
+    }
+
     /** A probe for zero bytes of a file does not count. */
     void file(NodeId member, WantedRange sent) {
         if (sent.length() > 0 || sent.sizeBytes() == 0) {
-            files.increment();
-            of(member).files.increment();
+            file(member);
         }
+    }
+
+    void file(NodeId member) {
+        files.increment();
+        of(member).files.increment();
     }
 
     private OfPeer of(NodeId member) {

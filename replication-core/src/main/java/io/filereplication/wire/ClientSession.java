@@ -42,6 +42,15 @@ public final class ClientSession {
         return request(MessageKind.HOLD, files.size(), HoldCodec.write(files, keys.version), List.of());
     }
 
+    /** The number of inline bytes that fit into a hold request for these files; 0 if the server's build takes none. */
+    public int inlineCapacity(List<FileToHold> files) {
+        if (keys.version < HoldCodec.FIRST_VERSION_WITH_INLINE) {
+            return 0;
+        }
+        int framingBytes = Protocol.REQUEST_HEADER_BYTES + Protocol.TAG_BYTES;
+        return Protocol.MAX_REQUEST_BYTES - framingBytes - HoldCodec.lengthWithoutInline(files);
+    }
+
     /** Creates a snapshot list request. The server retains {@code lease} and the log after it, unless it is null. */
     public Request snapshots(@Nullable SnapshotId lease) {
         return request(MessageKind.SNAPSHOTS, 0, SnapshotCodec.write(lease), List.of());

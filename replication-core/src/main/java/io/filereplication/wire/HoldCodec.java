@@ -12,6 +12,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 
 /**
@@ -20,13 +21,14 @@ import java.util.TreeMap;
  * <pre>
  * The request has the header of a range request, with kind 10. Then for each file:
  *   0        length of the path      2 bytes, p, 1 to 3,072; plus 0x8000 if the holder may trust a registered file,
- *                                    plus 0x4000 for an upload
+ *                                    plus 0x4000 for an upload, plus 0x2000 for an inline file
  *   2        path                    p bytes, UTF-8
  *   2 + p    digest                 32 bytes, SHA-256 of the whole file
  *  34 + p    size                    8 bytes
  *  42 + p    number of attributes    1 byte
  *            each attribute          key length (1 byte), key, value length (2 bytes), value; UTF-8
  *            time of the put         8 bytes, milliseconds; from version 2 on
+ *            content                 as many bytes as the size; only for an inline file, from version 3 on
  *
  * The response is one message of kind 11 with the file number ffff.
  * After the header, for each file in the order of the request:
@@ -47,14 +49,28 @@ final class HoldCodec {
     /** Builds up to 0.3.0 reject this bit in the same way. */
     private static final int UPLOAD = 0x4000;
 
+    private static final int INLINE = 0x2000;
+
     private static final State[] STATES = State.values();
     private static final int FILE_FIXED_BYTES = 2 + Sha256.BYTES + 8 + 1 + 8;
     private static final int FIRST_VERSION_WITH_PUT = 2;
+    static final int FIRST_VERSION_WITH_INLINE = 3;
 
     private HoldCodec() {}
 
-    /** Writes the part of a request between header and tag. */
+    /** Writes the part of a request between header and tag. Omits the inline bytes if {@code version} has none. */
     static ByteBuffer write(List<FileToHold> files, int version) {
+        int inlineBytes = files.stream()
+                .map(FileToHold::inline)
+                .filter(Objects::nonNull)
+                .mapToInt(ByteBuffer::remaining)
+                .sum();
+        ByteBuffer out = ByteBuffer.allocate(lengthWithoutInline(files) + inlineBytes);
+        files.forEach(file -> write(file, out, version));
+        return out.flip();
+    }
+
+    static int lengthWithoutInline(List<FileToHold> files) {
         int bytes = 0;
         for (FileToHold file : files) {
             bytes += FILE_FIXED_BYTES + file.path().utf8Length();
@@ -62,9 +78,7 @@ final class HoldCodec {
                 bytes += 1 + utf8(each.getKey()).length + 2 + utf8(each.getValue()).length;
             }
         }
-        ByteBuffer out = ByteBuffer.allocate(bytes);
-        files.forEach(file -> write(file, out, version));
-        return out.flip();
+        return bytes;
     }
 
     private static byte[] utf8(String text) {
@@ -73,7 +87,8 @@ final class HoldCodec {
 
     private static void write(FileToHold file, ByteBuffer out, int version) {
         byte[] path = file.path().toUtf8();
-        int flags = (file.mayTrust() ? MAY_TRUST : 0) | (file.isUpload() ? UPLOAD : 0);
+        ByteBuffer inline = version >= FIRST_VERSION_WITH_INLINE ? file.inline() : null;
+        int flags = (file.mayTrust() ? MAY_TRUST : 0) | (file.isUpload() ? UPLOAD : 0) | (inline != null ? INLINE : 0);
         out.putShort((short) (path.length | flags)).put(path);
         file.sha256().write(out);
         out.putLong(file.sizeBytes());
@@ -86,6 +101,9 @@ final class HoldCodec {
         });
         if (version >= FIRST_VERSION_WITH_PUT) {
             out.putLong(file.putAt().toEpochMilli());
+        }
+        if (inline != null) {
+            out.put(inline.duplicate());
         }
     }
 
@@ -107,7 +125,7 @@ final class HoldCodec {
     private static FileToHold read(FieldReader fields, int version) throws WireException {
         try {
             int lengthAndFlags = fields.u16();
-            FilePath path = FilePath.ofUtf8(fields.bytes(lengthAndFlags & ~(MAY_TRUST | UPLOAD)));
+            FilePath path = FilePath.ofUtf8(fields.bytes(lengthAndFlags & ~(MAY_TRUST | UPLOAD | INLINE)));
             Sha256 sha256 = fields.sha256();
             long sizeBytes = fields.i64();
             Map<String, String> attributes = new TreeMap<>();
@@ -118,10 +136,24 @@ final class HoldCodec {
             boolean mayTrust = (lengthAndFlags & MAY_TRUST) != 0;
             boolean isUpload = (lengthAndFlags & UPLOAD) != 0;
             Instant putAt = Instant.ofEpochMilli(version >= FIRST_VERSION_WITH_PUT ? fields.i64() : 0);
-            return new FileToHold(path, sha256, sizeBytes, Attributes.of(attributes), mayTrust, isUpload, putAt);
+            ByteBuffer inline = (lengthAndFlags & INLINE) != 0 ? readInline(fields, sizeBytes, version) : null;
+            return new FileToHold(
+                    path, sha256, sizeBytes, Attributes.of(attributes), mayTrust, isUpload, putAt, inline);
         } catch (IllegalArgumentException e) {
             throw WireException.malformed("A request to hold files has an invalid file: " + e.getMessage());
         }
+    }
+
+    /** Copies the bytes, because the hold may outlive the buffer of its request. */
+    private static ByteBuffer readInline(FieldReader fields, long sizeBytes, int version) throws WireException {
+        if (version < FIRST_VERSION_WITH_INLINE) {
+            throw WireException.malformed("A hold request of version " + version + " has an inline file");
+        }
+        if (sizeBytes < 0 || sizeBytes > Protocol.MAX_INLINE_FILE_BYTES) {
+            throw WireException.malformed(
+                    "An inline file has " + sizeBytes + " bytes, but the limit is " + Protocol.MAX_INLINE_FILE_BYTES);
+        }
+        return ByteBuffer.wrap(fields.bytes((int) sizeBytes));
     }
 
     /** Writes the part of a response between header and tag. */

@@ -14,7 +14,7 @@ public final class Protocol {
     /** Lowest and highest version that this build supports. */
     public static final int MIN_VERSION = 1;
 
-    public static final int MAX_VERSION = 2;
+    public static final int MAX_VERSION = 3;
     /** Chunk size in bytes, the maximum data of one frame. */
     public static final int CHUNK_BYTES = PrefixDigests.CHUNK_BYTES;
     /** Maximum number of files in one request. */
@@ -24,6 +24,10 @@ public final class Protocol {
      * {@link #MAX_REQUEST_BYTES}.
      */
     public static final int MAX_HELD_FILES = 128;
+    /** Maximum size of a file whose bytes travel in its hold request. */
+    public static final int MAX_INLINE_FILE_BYTES = 128 << 10;
+    /** Even a link of 256 kbit/s carries this many inline bytes to each voter before their requests time out. */
+    public static final int INLINE_BYTES_OF_ANY_LINK = 8 << 10;
     /** Maximum number of snapshots that one response offers. */
     public static final int MAX_OFFERS = 16;
     /** Maximum number of file bytes in one request, over all its files. */

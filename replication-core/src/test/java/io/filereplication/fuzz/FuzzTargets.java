@@ -16,6 +16,7 @@ public final class FuzzTargets {
         targets.put("hello-answer", WireFuzz::helloAnswer);
         targets.put("request", WireFuzz::request);
         targets.put("request-items", WireFuzz::requestItems);
+        targets.put("hold-request", WireFuzz::holdRequest);
         targets.put("snapshots", WireFuzz::snapshots);
         targets.put("answer", WireFuzz::answer);
         targets.put("authentic-answer", WireFuzz::authenticAnswer);

@@ -127,7 +127,7 @@ class ServeCapacityTest {
         List<FileToHold> toHold =
                 List.of(new FileToHold(large.path(), large.sha256(), large.sizeBytes(), Attributes.NONE));
         List<Boolean> waits = new ArrayList<>();
-        FileServer.Holder holder = (requester, files, awaitsLargeFiles) -> {
+        FileServer.HoldHandler holder = (requester, files, awaitsLargeFiles) -> {
             waits.add(awaitsLargeFiles);
             return node.hold(requester, files, awaitsLargeFiles);
         };

@@ -1,6 +1,7 @@
 package io.filereplication.wire;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.filereplication.Attributes;
 import io.filereplication.FilePath;
@@ -21,8 +22,8 @@ import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
 /**
- * The bytes of protocol version 1, and the one field that version 2 adds. If this test fails, the protocol has changed,
- * and other builds refuse the messages.
+ * The bytes of protocol version 1, and the fields that versions 2 and 3 add. If this test fails, the protocol has
+ * changed, and other builds refuse the messages.
  */
 class GoldenBytesTest {
     private static final KeySchedule SCHEDULE = new KeySchedule(
@@ -56,9 +57,9 @@ class GoldenBytesTest {
         byte[] answer = HelloResponse.write(
                 hello(), SERVER_NONCE, new SessionId(5, 6), 1, SCHEDULE.helloResponseKey(CLIENT_NONCE, SERVER_NONCE));
         assertThat(hex(ByteBuffer.wrap(answer)))
-                .isEqualTo("46524550" + "01" + "02" + "01" + "02" + "50".repeat(32) + "0000000000000005"
+                .isEqualTo("46524550" + "01" + "02" + "01" + "03" + "50".repeat(32) + "0000000000000005"
                         + "0000000000000006" + "01"
-                        + "15cef06351095fb2bd59f2747619d2eb468037ea65237a74e89c82521bf906fc");
+                        + "e88d0a8f7c7d9ad2790da9361839ae5415735a93342fec1b834bf4a672c201f7");
     }
 
     /** Returns the ninth request of a session, because its counter is 9. */
@@ -108,6 +109,31 @@ class GoldenBytesTest {
         assertThat(hex(HoldCodec.write(List.of(file), 2))).isEqualTo(common + "0000000000000102");
         assertThat(HoldCodec.read(1, HoldCodec.write(List.of(file), 1), 1)).containsExactly(file.plain());
         assertThat(HoldCodec.read(1, HoldCodec.write(List.of(file), 2), 2)).containsExactly(file);
+    }
+
+    @Test
+    void onlyVersion3OfAHoldRequestCarriesInlineBytes() throws WireException {
+        List<FileToHold> files = List.of(new FileToHold(FilePath.of("a/b"), Wired.sha256(3), 2, Attributes.NONE)
+                .withInline(ByteBuffer.wrap(new byte[] {7, 8})));
+        String common = "612f62" + "03".repeat(32) + "0000000000000002" + "00" + "0000000000000000";
+
+        assertThat(hex(HoldCodec.write(files, 2))).isEqualTo("0003" + common);
+        assertThat(hex(HoldCodec.write(files, 3))).isEqualTo("2003" + common + "0708");
+        assertThat(HoldCodec.read(1, HoldCodec.write(files, 3), 3)).isEqualTo(files);
+        assertThatThrownBy(() -> HoldCodec.read(1, HoldCodec.write(files, 3), 2))
+                .isInstanceOf(WireException.class);
+        assertThat(Wired.session(2, new SessionId(5, 6), Wired.keys(10)).inlineCapacity(files))
+                .isZero();
+    }
+
+    @Test
+    void aHoldRequestWithAnInlineFileAbove128KibIsMalformed() {
+        int size = (128 << 10) + 1;
+        List<FileToHold> files = List.of(new FileToHold(FilePath.of("a/b"), Wired.sha256(3), size, Attributes.NONE)
+                .withInline(ByteBuffer.allocate(size)));
+
+        assertThatThrownBy(() -> HoldCodec.read(1, HoldCodec.write(files, 3), 3))
+                .hasMessageContaining("limit is 131072");
     }
 
     @Test

@@ -141,19 +141,19 @@ class HandshakeTest {
 
     @Test
     void aHandshakeWithoutACommonVersionFailsWithBothRanges() throws WireException {
-        ClientHandshake newer = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 3, 4);
+        ClientHandshake newer = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 8, 9);
 
         assertThat(wired.server.handleHello(newer.hello()).opensSession()).isFalse();
         assertThatThrownBy(() ->
                         newer.complete(wired.server.handleHello(newer.hello()).response()))
                 .is(Wired.ofKind(Kind.NO_COMMON_VERSION))
-                .hasMessageContaining("3 to 4")
-                .hasMessageContaining("1 to 2");
+                .hasMessageContaining("8 to 9")
+                .hasMessageContaining("1 to " + Protocol.MAX_VERSION);
         assertThat(wired.server.unproven()).isZero();
     }
 
     @ParameterizedTest
-    @CsvSource({"1, 0", "2, 7"})
+    @CsvSource({"1, 0", "2, 7", "3, 7"})
     void aHoldRequestCarriesTheTimeOfThePutIfBothBuildsSupportIt(int highest, long millis) throws WireException {
         ClientHandshake handshake = new ClientHandshake(wired.client, Wired.SERVER, wired.random, 1, highest);
         ClientSession session =
@@ -307,11 +307,12 @@ class HandshakeTest {
         SessionKeys keys = new KeySchedule(
                         new ClusterSecret("k1", Wired.SECRET),
                         new Ends(Wired.CLUSTER, Wired.GROUP, Wired.CLIENT, Wired.SERVER))
-                .sessionKeys(2, Hello.read(handshake.hello()).nonce(), answer.nonce(), answer.sessionId());
+                .sessionKeys(
+                        answer.version(), Hello.read(handshake.hello()).nonce(), answer.nonce(), answer.sessionId());
 
-        ByteBuffer newer = Wired.request(Wired.session(3, answer.sessionId(), keys));
+        ByteBuffer newer = Wired.request(Wired.session(answer.version() + 1, answer.sessionId(), keys));
         assertThat(wired.server.open(newer).hasSessionsVersion()).isFalse();
-        ClientSession ours = Wired.session(2, answer.sessionId(), keys);
+        ClientSession ours = Wired.session(answer.version(), answer.sessionId(), keys);
         ByteBuffer withUsedCounter = Wired.request(ours);
         assertThatThrownBy(() -> wired.server.open(withUsedCounter)).is(Wired.ofKind(Kind.FORGED));
         assertThat(wired.server.open(Wired.request(ours)).hasSessionsVersion()).isTrue();

@@ -119,7 +119,7 @@ class UnreadResponsesTest extends ServerAdversaryFixture {
     @Test
     void aHandshakeSucceedsWhileResponsesToIncompatibleHellosAreUnread() throws Exception {
         State state = state();
-        byte[] newer = Wired.copy(new ClientHandshake(ServingNode.credentials(CLIENT), SERVER, random, 3, 4).hello());
+        byte[] newer = Wired.copy(new ClientHandshake(ServingNode.credentials(CLIENT), SERVER, random, 8, 9).hello());
 
         whileUnread(times(10, newer), () -> {
             assertThat(node.capacity.usage().helloAnswers()).isZero();

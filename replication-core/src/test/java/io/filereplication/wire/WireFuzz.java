@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.FileEntry;
 import io.filereplication.FilePath;
+import io.filereplication.FileToHold;
 import io.filereplication.GroupId;
 import io.filereplication.InvalidFilePathException;
 import io.filereplication.NodeId;
@@ -111,6 +112,27 @@ public final class WireFuzz {
         assertThat(total).isBetween(0L, (long) Protocol.MAX_RESPONSE_BYTES);
         if (wanted.size() == count) {
             assertThat(RequestCodec.write(wanted)).isEqualTo(body);
+        }
+    }
+
+    /** Reads the input as the number of files and the body of an authentic hold request, in each version. */
+    public static void holdRequest(byte[] input) throws WireException {
+        ByteBuffer body = ByteBuffer.wrap(input);
+        int count = body.hasRemaining() ? body.get() & 0xff : 0;
+        for (int version = Protocol.MIN_VERSION; version <= Protocol.MAX_VERSION; version++) {
+            List<FileToHold> files;
+            try {
+                files = HoldCodec.read(count, body, version);
+            } catch (WireException e) {
+                assertThat(e.kind()).isEqualTo(Kind.MALFORMED);
+                continue;
+            }
+            assertThat(files)
+                    .hasSize(count)
+                    .filteredOn(file -> file.inline() != null)
+                    .allMatch(file -> !file.isUpload() && file.inline().remaining() == file.sizeBytes());
+            assertThat(HoldCodec.read(count, HoldCodec.write(files, version), version))
+                    .isEqualTo(files);
         }
     }
 
