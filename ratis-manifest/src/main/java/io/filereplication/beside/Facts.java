@@ -51,6 +51,11 @@ record Facts(
         return kind != LocalGroup.Kind.FIXED && local.application() == null;
     }
 
+    /** Returns true if this server has a log of the file group, and knows that it is not of an earlier group. */
+    boolean hasLogOfGroup() {
+        return record.ownsFiles() && local.stored() == LocalGroup.Stored.LOG;
+    }
+
     /** The members of the application's group in this server's own copy; none without one. */
     GroupMembers ownMembers() {
         return Objects.requireNonNullElse(local.application(), Replica.STARTING).members();
@@ -98,7 +103,7 @@ record Facts(
         ApplicationLog log = local.log();
         if (log == null
                 || local.application() == null
-                || (local.stored() == LocalGroup.Stored.LOG && record.ownsFiles())) {
+                || hasLogOfGroup()) {
             return List.of();
         }
         return Stream.concat(log.fellowsOf(self, -1).stream(), log.firstVoters().stream())

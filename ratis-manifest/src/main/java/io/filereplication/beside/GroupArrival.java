@@ -41,6 +41,7 @@ final class GroupArrival {
     private final Facts facts;
     private final RaftPeerId self;
     private final GroupRecord record;
+    private final LocalGroup.Stored stored;
     private final GroupMembers members;
     private final Survey fellows;
 
@@ -48,19 +49,18 @@ final class GroupArrival {
         this.facts = facts;
         this.self = facts.self();
         this.record = facts.record();
+        this.stored = facts.local().stored();
         this.members = facts.ownMembers();
         this.fellows = facts.fellows();
     }
 
     /** The step of a server that has opened the parts, but lacks the file group. */
     static Step next(Facts facts) {
-        GroupRecord record = facts.record();
-        LocalGroup.Stored stored = facts.local().stored();
         if (Replica.STARTING.equals(facts.local().application())) {
             // One thread of Ratis starts all groups, and the application's start may read the status of the files.
             return new Step.Wait(Step.Pace.NEVER, "until that group has started");
         }
-        if (record.ownsFiles() && stored == LocalGroup.Stored.LOG) {
+        if (facts.hasLogOfGroup()) {
             return new Step.Start(List.of(), false);
         }
         if (facts.survey() != null) {
@@ -80,8 +80,7 @@ final class GroupArrival {
 
     /** The step that gives a server without a log of its group the history that other servers know. Needs a survey. */
     static Optional<Step> identify(Facts facts) {
-        boolean isKnown = facts.record().ownsFiles() && facts.local().stored() == LocalGroup.Stored.LOG;
-        return isKnown ? Optional.empty() : new GroupArrival(facts).identify();
+        return facts.hasLogOfGroup() ? Optional.empty() : new GroupArrival(facts).identify();
     }
 
     /** The step of a server that serves the file group, but has no committed entry yet. */
@@ -111,7 +110,7 @@ final class GroupArrival {
     private Optional<Step> identify() {
         if (record.origin().isUnchecked()
                 && record.history() == null
-                && facts.local().stored() == LocalGroup.Stored.LOG) {
+                && stored == LocalGroup.Stored.LOG) {
             return Optional.empty(); // No witness can tell if this log has the votes of the group's bootstrap.
         }
         // A member without a log only expects a history, which a recovery on a former member may have replaced.
@@ -162,7 +161,7 @@ final class GroupArrival {
 
     /** Returns true if every server has replied that it has no log of this history. */
     private boolean isGone(@Nullable UUID history) {
-        boolean isHere = facts.local().stored() == LocalGroup.Stored.LOG && Objects.equals(history, record.history());
+        boolean isHere = stored == LocalGroup.Stored.LOG && Objects.equals(history, record.history());
         return !isHere
                 && fellows.silent().isEmpty()
                 && fellows.stream()
@@ -172,7 +171,7 @@ final class GroupArrival {
     }
 
     private Step confirm(@Nullable UUID found) {
-        boolean hasRemains = record.history() != null || facts.local().stored() != LocalGroup.Stored.NOTHING;
+        boolean hasRemains = record.history() != null || stored != LocalGroup.Stored.NOTHING;
         boolean isSame = found != null && found.equals(record.history());
         return hasRemains && !isSame && !record.ownsFiles()
                 ? new Step.Retire()
@@ -195,7 +194,7 @@ final class GroupArrival {
         if (record.origin().returns()) {
             return new Step.Retire(); // deleteFiles has deleted the logs
         }
-        return facts.local().stored() == LocalGroup.Stored.NOTHING
+        return stored == LocalGroup.Stored.NOTHING
                 ? new Step.Store(record.withoutFiles())
                 : join(reply -> false);
     }
@@ -207,18 +206,22 @@ final class GroupArrival {
                 .anyMatch(initial -> Trail.ids(initial.voters()).contains(self))) {
             return continues;
         }
-        if (!isMember() || !record.mayBeBootstrapping() || !firstVoters().isEmpty()) {
+        ApplicationLog log = facts.local().log();
+        if (log == null || !log.isCaughtUp()) {
             return waitFor(untilMember());
         }
-        // A snapshot hides if this server was a member before, and its log may have votes that the group needs.
+        // A snapshot or a return hides if this server was a member before, and the file group may need its vote.
         List<Referral.View> files = fellows.stream()
                 .filter(reply -> reply.record().ownsFiles())
                 .flatMap(reply -> Stream.ofNullable(reply.files()))
                 .filter(view -> !view.members().voters().isEmpty())
                 .toList();
-        if (files.isEmpty() && !fellows.silent().isEmpty()) {
-            return waitFor("for a reply of "
-                    + Survey.names(List.copyOf(fellows.silent().keySet())));
+        List<RaftPeer> awaited = new ArrayList<>(fellows.silent().keySet());
+        awaited.addAll(fellows.servers(reply -> reply.runsApplication()
+                && reply.record().isConfirmed()
+                && reply.record().history() != null));
+        if (files.isEmpty() && !awaited.isEmpty()) {
+            return waitFor("until " + Survey.names(awaited) + " can name their members");
         }
         return files.stream().anyMatch(view -> view.needs(self)) ? continues : new Step.Store(record.ofEarlierGroup());
     }
@@ -294,9 +297,11 @@ final class GroupArrival {
     // Bootstrapping.
 
     private Step withoutHistory() {
-        boolean hasSeenFiles = record.ownsFiles() && facts.local().stored() == LocalGroup.Stored.MARKER;
+        boolean hasSeenFiles = record.ownsFiles() && stored == LocalGroup.Stored.MARKER;
         if (hasSeenFiles || fellows.stream().anyMatch(GroupArrival::hasUnnamedFiles)) {
-            return joinUnnamed();
+            return stored == LocalGroup.Stored.LOG
+                    ? waitFor("until a member names their history")
+                    : join(GroupArrival::hasUnnamedFiles);
         }
         if (!isMember()) {
             // A file group that began with this server may need its vote, whatever the application has done since.
@@ -309,7 +314,7 @@ final class GroupArrival {
                     .orElseGet(() -> waitFor(untilMember()));
         }
         boolean isInvited = facts.requests().contains(Facts.Request.INVITATION);
-        if (isInvited && !isFounder() && facts.local().stored() == LocalGroup.Stored.NOTHING) {
+        if (isInvited && !isFounder() && stored == LocalGroup.Stored.NOTHING) {
             return awaitAddition();
         }
         return obstacleAtVoters().map(GroupArrival::waitFor).orElseGet(this::bootstrap);
@@ -321,12 +326,6 @@ final class GroupArrival {
                 && reply.record().ownsFiles()
                 && reply.files() != null
                 && reply.files().mayHaveCommits();
-    }
-
-    private Step joinUnnamed() {
-        return facts.local().stored() == LocalGroup.Stored.LOG
-                ? waitFor("until a member names their history")
-                : join(GroupArrival::hasUnnamedFiles);
     }
 
     private static Stream<GroupMembers> bootstrapsOf(Stream<Referral> replies) {
@@ -400,7 +399,7 @@ final class GroupArrival {
         UUID own = record.history();
         return record.origin().hasJoined()
                 && own != null
-                && facts.local().stored() == LocalGroup.Stored.LOG
+                && stored == LocalGroup.Stored.LOG
                 && firstVoters().isEmpty()
                 && fellows.silent().isEmpty()
                 && fellows.stream()

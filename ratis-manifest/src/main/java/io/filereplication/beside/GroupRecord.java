@@ -53,6 +53,11 @@ public record GroupRecord(
             return new Origin(true, true, founders, false);
         }
 
+        /** Returns true if the new log has not shown yet whether the group continues, returns, or is another one. */
+        boolean isUndecided() {
+            return isUnchecked && !returns;
+        }
+
         Origin checked() {
             return new Origin(false, hasJoined, founders, returns);
         }
@@ -120,9 +125,6 @@ public record GroupRecord(
         Replica own = local.application();
         Replica files = local.files();
         GroupRecord next = updated(self, local.log(), own == null);
-        if (!local.storesApplication() && !next.origin.returns()) {
-            next = next.with(next.origin.checked()); // The new log is gone, so the record is as good as it was before.
-        }
         if (!next.ownsFiles()) {
             return next;
         }
@@ -144,20 +146,25 @@ public record GroupRecord(
 
     /** Adds everything that the log of the application's group shows. */
     GroupRecord updated(RaftPeerId self, @Nullable ApplicationLog log, boolean isRemoved) {
-        if (log == null
-                || (isRemoved
-                        && (log.isNew() || origin.isUnchecked())
-                        && !log.showsAdditionOf(self, origin.founders()))) {
-            // A server that never became a member has learned nothing.
+        if (log == null || (isRemoved && !hasBecomeMember(self, log))) {
             return this;
         }
-        GroupRecord next = origin.isUnchecked() && !origin.returns() ? checked(self, log, isRemoved) : this;
+        GroupRecord next = origin.isUndecided() ? checked(self, log, isRemoved) : this;
         if (next.origin.isUnchecked() && !isRemoved) {
             return next;
         }
         Trail seen = next.trail.with(log.fellowsOf(self, next.trail.index()));
         return next.with(log.configurations().isEmpty() ? seen : seen.withLastVoters(log.lastVoters()))
                 .with(next.originIn(self, log));
+    }
+
+    /** Returns false if the addition of this server may have been aborted, so that its log proves nothing. */
+    private boolean hasBecomeMember(RaftPeerId self, ApplicationLog log) {
+        if (!log.isNew() && !origin.isUndecided()) {
+            return true;
+        }
+        // If the founders were also the last voters, a log that begins with them is a return instead of a replay.
+        return log.showsAdditionOf(self, trail.endsWith(origin.founders()) ? Set.of() : origin.founders());
     }
 
     /** Finds out if the rest of this record is about the group that has this log. */
@@ -175,12 +182,9 @@ public record GroupRecord(
         if (log.hasAddedAgain(self)) {
             return with(origin.checked());
         }
-        return mayBeBootstrapping() && log.firstVoters().isEmpty() && !isRemoved ? this : ofEarlierGroup();
-    }
-
-    /** Returns true if this server has begun a file group that has no history yet, so no witness can recognize it. */
-    boolean mayBeBootstrapping() {
-        return isConfirmed && history == null;
+        // No witness can recognize a file group without a history, so GroupArrival checks who its members are.
+        boolean mayBeBootstrapping = isConfirmed && history == null;
+        return mayBeBootstrapping && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup();
     }
 
     GroupRecord ofEarlierGroup() {

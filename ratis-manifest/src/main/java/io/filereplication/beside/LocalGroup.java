@@ -93,6 +93,9 @@ public interface LocalGroup {
     @Nullable
     ApplicationLog lastLog();
 
+    /** Makes {@link #lastLog} return null, as after a restart. Call this only after the group was removed. */
+    void forgetLastLog();
+
     /** Returns true if the application's group had no Raft directory on this server when it was added. Never blocks. */
     boolean isNew();
 

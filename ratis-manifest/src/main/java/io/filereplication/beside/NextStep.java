@@ -20,6 +20,9 @@ final class NextStep {
         if (!updated.equals(facts.record())) {
             return new Step.Store(updated);
         }
+        if (updated.origin().isUndecided() && !local.storesApplication()) {
+            return new Step.UndoArrival();
+        }
         if (GroupArrival.hasAbandonedBootstrap(facts)) {
             return new Step.Store(updated.withoutFiles());
         }

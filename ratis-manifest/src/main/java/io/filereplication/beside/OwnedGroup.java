@@ -323,6 +323,10 @@ final class OwnedGroup {
         if (step instanceof Step.Store store) {
             return store(stored, store.record());
         }
+        if (step instanceof Step.UndoArrival) {
+            target.forgetLastLog();
+            return store(stored, stored.with(stored.origin().checked()));
+        }
         if (step instanceof Step.Retire) {
             target.retireRoot(stored.history());
             target.retireLog(stored.history());

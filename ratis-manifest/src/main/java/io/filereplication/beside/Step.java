@@ -60,6 +60,12 @@ public sealed interface Step {
 
     record Store(GroupRecord record) implements Step {}
 
+    /**
+     * The application has deleted its new log before that showed which group it belongs to. The record counts again as
+     * it was, and the server forgets the log, whose members may be those of another group.
+     */
+    record UndoArrival() implements Step {}
+
     /** Opens the parts, or closes them and opens them again. */
     record Open() implements Step {}
 

@@ -259,6 +259,11 @@ final class HostedGroup implements LocalGroup {
     }
 
     @Override
+    public void forgetLastLog() {
+        application = null;
+    }
+
+    @Override
     public boolean hasRoot() throws IOException {
         return Files.isDirectory(settings().storageRoot().resolve(FilePath.RESERVED_SEGMENT));
     }

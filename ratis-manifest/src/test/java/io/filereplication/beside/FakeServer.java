@@ -235,6 +235,11 @@ final class FakeServer {
         }
 
         @Override
+        public void forgetLastLog() {
+            application = null;
+        }
+
+        @Override
         public boolean isNew() {
             return isNew;
         }

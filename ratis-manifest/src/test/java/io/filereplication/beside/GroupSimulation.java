@@ -184,9 +184,20 @@ final class GroupSimulation {
     private void leave(FakeServer server) {
         cluster.trace("program", "removes " + server);
         GroupMembers next = cluster.layout.without(server.peer.getId());
+        await("Rule 1: the remaining voters know each other", () -> canElectLeader(next.voters()));
         configure(next);
         cluster.layout = next;
         remove(server, random.nextInt(6) == 0);
+    }
+
+    /** A voter that was down during an addition rejects the new member as a candidate, as it does in Ratis. */
+    private boolean canElectLeader(List<RaftPeer> voters) {
+        long informed = voters.stream()
+                .map(cluster::server)
+                .map(voter -> voter.applicationLog.last == null ? voter.initial : voter.applicationLog.last.members.now())
+                .filter(known -> known.voters().containsAll(voters))
+                .count();
+        return 2 * informed > voters.size();
     }
 
     /** Adds the group to a server that never becomes a member. */
