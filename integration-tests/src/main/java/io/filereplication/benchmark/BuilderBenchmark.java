@@ -23,8 +23,14 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final Duration SETTLING = Duration.ofSeconds(12);
 
     private static final Duration MAX_WAIT = Duration.ofSeconds(200);
+    /** An idle server connects to each other data port every two seconds, however many groups it has. */
+    private static final double PROBES_PER_SECOND = (MEMBERS - 1) / 2.0;
 
-    private record Restart(double leaderSeconds, double cpuSeconds, double connections) {}
+    private record Restart(double leaderSeconds, double readySeconds, double cpuSeconds, double connections) {
+        double connectionsBeyondIdle() {
+            return connections - PROBES_PER_SECOND * readySeconds;
+        }
+    }
 
     private record Idle(double cpuMillisPerMinute, double kibPerMinute) {}
 
@@ -64,14 +70,14 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
                     files.usual().leaderSeconds() / bare.usual().leaderSeconds());
 
             cluster.growTo(2 * groups());
-            double many = cluster.restart(List.of()).connections();
+            Restart many = cluster.restart(List.of());
             cluster.kill();
-            report.add(Result.once("restart_connections_many" + suffix, "", "", many));
+            report.add(Result.once("restart_connections_many" + suffix, "", "", many.connections()));
             compare(
                     "restart_connections_growth",
                     suffix,
                     "<= 0",
-                    many - files.few().connections());
+                    many.connectionsBeyondIdle() - files.few().connectionsBeyondIdle());
         });
     }
 
@@ -189,7 +195,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
             if (!hasLeaders || !awaitNone("unready")) {
                 report.describe("A restart with " + groups + " groups has not ended after " + MAX_WAIT);
             }
-            return new Restart(seconds, cpuSeconds(), connections() - before);
+            return new Restart(seconds, (System.nanoTime() - begun) / 1e9, cpuSeconds(), connections() - before);
         }
 
         double settledThreads() throws Exception {

@@ -39,8 +39,8 @@ public record SessionProbe(NodeId self, ClusterSecrets secrets, Parameters tls) 
         NodeId asked = NodeId.of(peer.getId().toString());
         Credentials credentials = new Credentials(secrets, "", new GroupId(group.getUuid()), self);
         ClientHandshake handshake = new ClientHandshake(credentials, asked, new SecureRandom());
-        try (DataConnections connections = new DataConnections(
-                        "test", TestCluster.properties(), tls, FetchConfig.defaults(), address -> {});
+        try (DataConnections connections =
+                        new DataConnections("test", TestCluster.properties(), tls, FetchConfig.defaults());
                 DataStreamTransport transport = new DataStreamTransport(group, id -> peer, connections);
                 PeerTransport.Response answer = transport.send(asked, Lane.SMALL, handshake.hello(), TIMEOUT);
                 PeerTransport.Packet packet = answer.next(TIMEOUT)) {

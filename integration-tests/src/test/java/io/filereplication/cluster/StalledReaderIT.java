@@ -66,11 +66,7 @@ class StalledReaderIT {
                         .sayTo(cluster.peer(1), group);
                 List<PeerTransport.Response> answers = new ArrayList<>();
                 try (DataConnections connections = new DataConnections(
-                                "test",
-                                TestCluster.properties(),
-                                new Parameters(),
-                                FetchConfig.defaults(),
-                                address -> {});
+                                "test", TestCluster.properties(), new Parameters(), FetchConfig.defaults());
                         DataStreamTransport transport =
                                 new DataStreamTransport(group, id -> behindProxy, connections)) {
                     for (int i = 0; i < REQUESTS; i++) {

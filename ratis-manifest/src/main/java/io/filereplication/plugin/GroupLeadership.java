@@ -106,9 +106,6 @@ final class GroupLeadership implements Succession.Raft {
         this.isGuest = raft.isGuest();
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
-        if (context.server().started() == null) {
-            portProbes.onStarting(raft.writer.opened());
-        }
         this.staleConnections = node.staleConnections;
         transfers = node.applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(

@@ -116,8 +116,7 @@ final class SharedParts implements AutoCloseable {
                     new MemberConnections(properties, this.parameters, probeThreads::executeSoon, probeThreads);
             polls = new MemberPolls(self, memberConnections, probeThreads);
             admin = new AdminClient(properties, this.parameters, memberConnections);
-            dataConnections = new DataConnections(
-                    self.value(), properties, this.parameters, settings.fetch(), this::onDataFailure);
+            dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());
             portProbes = new PortProbes(probeThreads, dataConnections);
             secretsThread.execute(() -> {
                 secretsThread.execute(this::watchSecrets); // runs next, on the same thread
@@ -127,10 +126,6 @@ final class SharedParts implements AutoCloseable {
             scheduler.close();
             throw e;
         }
-    }
-
-    private void onDataFailure(String address) {
-        portProbes.onFailure(address);
     }
 
     /**

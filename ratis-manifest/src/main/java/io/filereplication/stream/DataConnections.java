@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.Consumer;
 import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
@@ -53,7 +52,6 @@ public final class DataConnections implements AutoCloseable {
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
     private final FetchConfig timeouts;
-    private final Consumer<String> onFailure;
     /** Guarded by this object. */
     private final Map<Key, DataStreamConnection> connections = new HashMap<>();
 
@@ -70,16 +68,10 @@ public final class DataConnections implements AutoCloseable {
      * @param parameters may contain a {@code TlsConf} and an {@link AddressBook}
      * @param timeouts the bounds of each connection's {@link SilenceLimit}. Ratis's own idle timeout is fixed and sees
      *     only complete messages, so it is set to the longest wait for one
-     * @param onFailure gets the address of each connection that has failed. Must not block
      */
     public DataConnections(
-            String name,
-            RaftProperties properties,
-            @Nullable Parameters parameters,
-            FetchConfig timeouts,
-            Consumer<String> onFailure) {
+            String name, RaftProperties properties, @Nullable Parameters parameters, FetchConfig timeouts) {
         this.timeouts = timeouts;
-        this.onFailure = onFailure;
         this.name = name;
         this.properties = new RaftProperties(properties);
         this.parameters = parameters;
@@ -112,10 +104,14 @@ public final class DataConnections implements AutoCloseable {
                     : known.silenceLimit();
             RaftPeer target =
                     RaftPeer.newBuilder(member).setDataStreamAddress(address).build();
-            fresh = new DataStreamConnection(name, target, lane, properties, parameters, silence, () -> {
-                AddressBook.in(parameters).forget(member);
-                onFailure.accept(address);
-            });
+            fresh = new DataStreamConnection(
+                    name,
+                    target,
+                    lane,
+                    properties,
+                    parameters,
+                    silence,
+                    () -> AddressBook.in(parameters).forget(member));
             connections.put(key, fresh);
         }
         if (known != null) {

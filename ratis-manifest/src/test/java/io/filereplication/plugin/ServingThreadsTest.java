@@ -243,8 +243,8 @@ class ServingThreadsTest {
     }
 
     private AuthenticatedFetcher fetcher(NodeId client) {
-        DataConnections connections = closer.add(new DataConnections(
-                "test", new RaftProperties(), new Parameters(), FetchConfig.defaults(), address -> {}));
+        DataConnections connections =
+                closer.add(new DataConnections("test", new RaftProperties(), new Parameters(), FetchConfig.defaults()));
         return new AuthenticatedFetcher(
                 ServingNode.credentials(client),
                 new DataStreamTransport(GROUP, id -> peer, connections),

@@ -510,26 +510,11 @@ class DataStreamTransportTest {
         Parameters parameters = new Parameters();
         new AddressBook(List.of(), member -> CompletableFuture.failedFuture(new IOException("Connection refused")))
                 .installIn(parameters);
-        DataConnections connections = new DataConnections("test", properties, parameters, PATIENT, address -> {});
+        DataConnections connections = new DataConnections("test", properties, parameters, PATIENT);
         open.add(connections);
 
         assertThatThrownBy(() -> ofNewGroup(connections).send(PEER, Lane.SMALL, bytes("?"), CONNECT))
                 .hasMessage("The request for the data port of peer failed: Connection refused");
-    }
-
-    @Test
-    void reportsTheAddressOfAFailedConnection() throws Exception {
-        CompletableFuture<String> failed = new CompletableFuture<>();
-        DataConnections connections =
-                new DataConnections("test", properties, new Parameters(), PATIENT, failed::complete);
-        open.add(connections);
-
-        assertThatThrownBy(() -> ofNewGroup(connections)
-                        .send(PEER, Lane.SMALL, bytes("?"), CONNECT)
-                        .next(LONG))
-                .isInstanceOf(FetchException.class);
-
-        assertThat(failed).succeedsWithin(LONG).isEqualTo(peer.getDataStreamAddress());
     }
 
     @Test
@@ -608,7 +593,7 @@ class DataStreamTransportTest {
     }
 
     private DataConnections connections(FetchConfig timeouts) {
-        DataConnections shared = new DataConnections("test", properties, new Parameters(), timeouts, address -> {});
+        DataConnections shared = new DataConnections("test", properties, new Parameters(), timeouts);
         open.add(shared);
         return shared;
     }

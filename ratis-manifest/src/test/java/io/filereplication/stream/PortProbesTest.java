@@ -16,17 +16,15 @@ import org.junit.jupiter.api.Test;
 
 class PortProbesTest {
     private final ManualScheduler time = new ManualScheduler();
-    private final PortProbes probes = new PortProbes(
-            time, new DataConnections("test", new RaftProperties(), null, FetchConfig.defaults(), address -> {}));
-    private final CompletableFuture<Void> started = new CompletableFuture<>();
+    private final PortProbes probes =
+            new PortProbes(time, new DataConnections("test", new RaftProperties(), null, FetchConfig.defaults()));
     private final ServerSocket port = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
 
     PortProbesTest() throws IOException {}
 
     @BeforeEach
-    void startGroup() {
+    void probeOnThisThread() {
         time.executeWith(Runnable::run);
-        probes.onStarting(started);
     }
 
     @AfterEach
@@ -35,41 +33,29 @@ class PortProbesTest {
     }
 
     @Test
-    void anOpenPortIsProbedAgainWhenTheGroupsHaveStarted() throws IOException {
+    void aPortThatClosesIsNoticedInTheNextRound() throws IOException {
         assertThat(probeAfter(Duration.ZERO)).isCompleted();
         port.close();
-        assertThat(probeAfter(Duration.ofSeconds(30))).isCompleted();
-
-        started.complete(null);
 
         assertThat(probeAfter(Duration.ofSeconds(1))).isCompletedExceptionally();
     }
 
     @Test
-    void aGroupThatNeverStartsStopsTheProbesOnlyForALimitedTime() throws IOException {
-        assertThat(probeAfter(Duration.ZERO)).isCompleted();
-        port.close();
+    void allGroupsShareOneConnectionInEachRound() {
+        CompletableFuture<Void> first = probeAfter(Duration.ZERO);
 
-        assertThat(probeAfter(PortProbes.MAX_START.plusSeconds(1))).isCompletedExceptionally();
+        for (int group = 1; group < 40; group++) {
+            assertThat(probeAfter(Duration.ofMillis(10))).isSameAs(first);
+        }
     }
 
     @Test
-    void aClosedPortIsProbedAgainDuringTheStart() throws IOException {
+    void aClosedPortIsProbedAgain() throws IOException {
         port.close();
         CompletableFuture<Void> first = probeAfter(Duration.ZERO);
 
         assertThat(first).isCompletedExceptionally();
         assertThat(probeAfter(Duration.ofSeconds(1))).isNotSameAs(first);
-    }
-
-    @Test
-    void aPortIsProbedAgainDuringTheStartIfAConnectionHasFailed() throws IOException {
-        assertThat(probeAfter(Duration.ZERO)).isCompleted();
-        port.close();
-
-        probes.onFailure(address());
-
-        assertThat(probeAfter(Duration.ofSeconds(1))).isCompletedExceptionally();
     }
 
     private CompletableFuture<Void> probeAfter(Duration pause) {
