@@ -7,7 +7,6 @@ import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
@@ -125,15 +124,12 @@ public record ApplicationLog(
     }
 
     /**
-     * Returns false if this log may end before the change that makes {@code self} a member.
-     *
-     * @param formerFounders the first voters of the group that this server had before, if it was among them
+     * Returns false if this log may end before the change that makes {@code self} a member. After a restart, the log of
+     * a founder looks like the start of a replay. It then counts as a founder's, because a witness can confirm the
+     * files of a continuing group again, whereas nobody would notice the files of an earlier one.
      */
-    boolean showsAdditionOf(RaftPeerId self, Set<RaftPeerId> formerFounders) {
-        boolean mayBeEarlier = !isCaughtUp
-                && initial.voters().isEmpty()
-                && hasAlwaysHad(self)
-                && (isNew || formerFounders.equals(Trail.ids(firstVoters())));
+    boolean showsAdditionOf(RaftPeerId self) {
+        boolean mayBeEarlier = isNew && !isCaughtUp && initial.voters().isEmpty() && hasAlwaysHad(self);
         return Trail.ids(initial.voters()).contains(self)
                 || (!mayBeEarlier && configurations.stream().anyMatch(each -> each.has(self)));
     }

@@ -101,9 +101,7 @@ record Facts(
     /** Before the file group starts here, any server that the application's group has had may have the files. */
     private List<RaftPeer> fromLog() {
         ApplicationLog log = local.log();
-        if (log == null
-                || local.application() == null
-                || hasLogOfGroup()) {
+        if (log == null || local.application() == null || hasLogOfGroup()) {
             return List.of();
         }
         return Stream.concat(log.fellowsOf(self, -1).stream(), log.firstVoters().stream())

@@ -108,9 +108,7 @@ final class GroupArrival {
     // The history of the group.
 
     private Optional<Step> identify() {
-        if (record.origin().isUnchecked()
-                && record.history() == null
-                && stored == LocalGroup.Stored.LOG) {
+        if (record.origin().isUnchecked() && record.history() == null && stored == LocalGroup.Stored.LOG) {
             return Optional.empty(); // No witness can tell if this log has the votes of the group's bootstrap.
         }
         // A member without a log only expects a history, which a recovery on a former member may have replaced.
@@ -194,9 +192,7 @@ final class GroupArrival {
         if (record.origin().returns()) {
             return new Step.Retire(); // deleteFiles has deleted the logs
         }
-        return stored == LocalGroup.Stored.NOTHING
-                ? new Step.Store(record.withoutFiles())
-                : join(reply -> false);
+        return stored == LocalGroup.Stored.NOTHING ? new Step.Store(record.withoutFiles()) : join(reply -> false);
     }
 
     /** A file group without a history has no witness. But if it lists this server, the record is about this group. */

@@ -48,7 +48,7 @@ public record GroupRecord(
             return new Origin(true, true, founders, true);
         }
 
-        /** The former founders stay, because they tell a replay of the same group's log from that of a new one. */
+        /** The former founders stay, because the new log may be that of the same group. */
         Origin unchecked() {
             return new Origin(true, true, founders, false);
         }
@@ -160,11 +160,7 @@ public record GroupRecord(
 
     /** Returns false if the addition of this server may have been aborted, so that its log proves nothing. */
     private boolean hasBecomeMember(RaftPeerId self, ApplicationLog log) {
-        if (!log.isNew() && !origin.isUndecided()) {
-            return true;
-        }
-        // If the founders were also the last voters, a log that begins with them is a return instead of a replay.
-        return log.showsAdditionOf(self, trail.endsWith(origin.founders()) ? Set.of() : origin.founders());
+        return (!log.isNew() && !origin.isUndecided()) || log.showsAdditionOf(self);
     }
 
     /** Finds out if the rest of this record is about the group that has this log. */

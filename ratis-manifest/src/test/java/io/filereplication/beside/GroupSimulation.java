@@ -194,7 +194,8 @@ final class GroupSimulation {
     private boolean canElectLeader(List<RaftPeer> voters) {
         long informed = voters.stream()
                 .map(cluster::server)
-                .map(voter -> voter.applicationLog.last == null ? voter.initial : voter.applicationLog.last.members.now())
+                .map(voter ->
+                        voter.applicationLog.last == null ? voter.initial : voter.applicationLog.last.members.now())
                 .filter(known -> known.voters().containsAll(voters))
                 .count();
         return 2 * informed > voters.size();

@@ -1,0 +1,209 @@
+package io.filereplication.beside;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.filereplication.membership.GroupMembers;
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
+import org.apache.ratis.protocol.RaftPeerId;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Rare sequences that {@link GroupSimulation} has found. They are scripted, because each change alters its seeds. */
+class InterruptedArrivalTest {
+    /** In virtual time. */
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    /** The owners of these servers take no step, as if they were slow. Their Raft groups keep running. */
+    private final Set<RaftPeerId> stalled = new HashSet<>();
+
+    private final FakeCluster cluster = new FakeCluster(
+            new SplittableRandom(1),
+            facts -> stalled.contains(facts.self()) ? new Step.Wait(Step.Pace.NEVER) : NextStep.of(facts));
+    private final FakeServer n1 = cluster.servers.get(0);
+    private final FakeServer n2 = cluster.servers.get(1);
+    private final FakeServer n3 = cluster.servers.get(2);
+
+    @BeforeEach
+    void disableRandomFaults() {
+        cluster.hasFaults = false;
+    }
+
+    @Test
+    void aLogThatWasNeverCheckedDoesNotBringBackTheFilesOfAnEarlierGroup() {
+        create(n1, n2);
+        assertServesGroup(n1);
+        delete(n1, n2);
+        cluster.servers.forEach(server -> server.root = null);
+        cluster.acknowledged.clear();
+        cluster.allowed.clear();
+
+        stalled.add(n1.peer.getId());
+        create(n1, n2);
+        remove(n2);
+        restart(n1);
+        delete(n1);
+        create(n1, n2);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void aFounderThatWasKilledAndRemovedJoinsWithoutTheFilesOfAnEarlierGroup() {
+        create(n1, n2);
+        assertServesGroup(n1);
+        configure(n1);
+        delete(n1, n2);
+        cluster.acknowledged.clear();
+        cluster.allowed.clear();
+
+        stalled.add(n1.peer.getId());
+        add(n3, voters());
+        create(n1, n2);
+        configure(n1, n2, n3);
+        n1.stop();
+        configure(n2, n3);
+        restart(n1);
+        remove(n1);
+        add(n1, voters());
+        configure(n1, n2, n3);
+        stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void theOnlyCopySurvivesAnAdditionThatIsAbortedAfterARestart() {
+        create(n1);
+        assertServesGroup(n1);
+        stalled.add(n1.peer.getId());
+        add(n2, voters());
+        configure(n1, n2);
+        configure(n2);
+        remove(n1);
+
+        add(n1, voters());
+        n1.applicationLog.last = n2.applicationLog.last.at(1);
+        n1.applicationLog.committed = n2.applicationLog.last.at(0);
+        restart(n1);
+        remove(n1);
+        stalled.clear();
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void filesReturnAgainIfAMemberWasKilledBeforeItStoredTheirFirstReturn() {
+        create(n1, n2, n3);
+        assertServesGroup(n1);
+        delete(n1, n2, n3);
+
+        stalled.add(n1.peer.getId());
+        create(n1, n2, n3);
+        configure(n1, n2);
+        remove(n3);
+        remove(n2);
+        restart(n1);
+        delete(n1);
+        create(n1, n2);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void aLogWithoutAHistoryKeepsItsVoteIfItsServerJoinsTheReturnedGroup() {
+        add(n1, voters(n1, n2));
+        add(n2, voters(n1, n2));
+        await(() -> hasHistoryEntry(n1) || hasHistoryEntry(n2));
+        FakeServer leader = hasHistoryEntry(n1) ? n1 : n2;
+        FakeServer follower = leader == n1 ? n2 : n1;
+        for (FakeServer server : List.of(n1, n2)) {
+            stalled.add(server.peer.getId());
+            cluster.files.stop(server.peer);
+        }
+        configure(leader);
+        delete(follower, leader);
+        assertThat(hasHistoryEntry(follower)).isFalse();
+
+        stalled.add(leader.peer.getId());
+        create(leader);
+        add(follower, voters());
+        configure(leader, follower);
+        cluster.time.pass(Duration.ofSeconds(5));
+        stalled.clear();
+
+        assertServesGroup(follower);
+    }
+
+    private static boolean hasHistoryEntry(FakeServer server) {
+        return server.filesLog != null && server.filesLog.last != null && server.filesLog.last.history != null;
+    }
+
+    /** The server accepts a put, and then has exactly the acknowledged files of the present group. */
+    private void assertServesGroup(FakeServer server) {
+        await(() -> cluster.put(server));
+        cluster.time.pass(Duration.ofSeconds(5));
+        assertThat(server.filesLog.files()).isEqualTo(server.root).isEqualTo(cluster.acknowledged);
+    }
+
+    private void create(FakeServer... servers) {
+        Stream.of(servers).forEach(server -> add(server, voters(servers)));
+        configure(servers);
+    }
+
+    private void add(FakeServer server, GroupMembers peers) {
+        server.add(peers, false);
+        await(server::isReady);
+    }
+
+    private void configure(FakeServer... servers) {
+        GroupMembers next = voters(servers);
+        cluster.layout = next;
+        await(() -> {
+            cluster.application.members.values().stream()
+                    .filter(member ->
+                            member.isStable() && !member.members().now().isSame(next))
+                    .forEach(leader -> leader.change(next));
+            return Stream.of(servers)
+                    .map(FakeServer::application)
+                    .allMatch(member -> member.hasCommittedMembers()
+                            && member.members().now().isSame(next));
+        });
+    }
+
+    private void restart(FakeServer server) {
+        server.stop();
+        server.start();
+        await(server::isReady);
+    }
+
+    private void remove(FakeServer server) {
+        await(server.owner.note(FakeCluster.ID, true)::isDone);
+        cluster.application.stop(server.peer);
+        server.applicationLog = null;
+    }
+
+    /** Removes the group from its last servers, and lets all owners finish their steps. */
+    private void delete(FakeServer... servers) {
+        Stream.of(servers).forEach(this::remove);
+        stalled.clear();
+        await(() ->
+                cluster.servers.stream().allMatch(server -> server.owner.ids().isEmpty()));
+    }
+
+    private void await(BooleanSupplier condition) {
+        assertThat(cluster.time.runUntil(condition, TIMEOUT))
+                .as(cluster::describe)
+                .isTrue();
+        assertThat(cluster.violation()).as(cluster::describe).isEmpty();
+    }
+
+    private static GroupMembers voters(FakeServer... servers) {
+        return new GroupMembers(Stream.of(servers).map(server -> server.peer).toList(), List.of());
+    }
+}
