@@ -21,6 +21,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>Its own record is about this group, because the group has kept its log here, or lists this server twice.
+ *   <li>The file group has this server as a voter.
  *   <li>A member of the group knows the history, or else a former member does.
  *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then return.
  *   <li>Nobody has files, so the voters bootstrap a new history. A silent voter may have the only log, so a bootstrap
@@ -179,7 +180,7 @@ final class GroupArrival {
     /** The step if no other server has changed this server's view of the history. */
     private Step withoutNews() {
         if (record.origin().isUnchecked()) {
-            return record.origin().returns() ? countReturns() : checkBootstrap();
+            return record.origin().returns() ? countReturns() : checkMembership();
         }
         if (!record.ownsFiles() || record.history() == null) {
             return withoutHistory();
@@ -195,31 +196,42 @@ final class GroupArrival {
         return stored == LocalGroup.Stored.NOTHING ? new Step.Store(record.withoutFiles()) : join(reply -> false);
     }
 
-    /** A file group without a history has no witness. But if it lists this server, the record is about this group. */
-    private Step checkBootstrap() {
-        Step continues = new Step.Store(record.with(record.origin().checked()));
-        if (bootstrapsOf(fellows.stream().filter(Referral::runsApplication))
-                .anyMatch(initial -> Trail.ids(initial.voters()).contains(self))) {
-            return continues;
-        }
-        ApplicationLog log = facts.local().log();
-        if (log == null || !log.isCaughtUp()) {
-            return waitFor(untilMember());
-        }
-        // A snapshot or a return hides if this server was a member before, and the file group may need its vote.
-        List<Referral.View> files = fellows.stream()
+    /**
+     * Histories cannot be compared if this log or those of the members have none yet. But no bootstrap includes a voter
+     * with an unchecked record, so a file group that has this voter is the one of its record, and may need its vote.
+     */
+    private Step checkMembership() {
+        // A log with a history may have files, so a server that may still be in an earlier group cannot confirm it.
+        Survey witnesses = record.history() == null ? fellows : fellows.only(Trail.ids(members.all()));
+        List<Referral.View> files = witnesses.stream()
+                .filter(reply -> record.history() == null
+                        || (reply.runsApplication() && reply.source() == Referral.Source.RECORD))
                 .filter(reply -> reply.record().ownsFiles())
                 .flatMap(reply -> Stream.ofNullable(reply.files()))
                 .filter(view -> !view.members().voters().isEmpty())
                 .toList();
-        List<RaftPeer> awaited = new ArrayList<>(fellows.silent().keySet());
-        awaited.addAll(fellows.servers(reply -> reply.runsApplication()
-                && reply.record().isConfirmed()
-                && reply.record().history() != null));
-        if (files.isEmpty() && !awaited.isEmpty()) {
-            return waitFor("until " + Survey.names(awaited) + " can name their members");
+        ApplicationLog log = facts.local().log();
+        boolean isCaughtUp = log != null && log.isCaughtUp();
+        boolean isBootstrapping = bootstrapsOf(fellows.stream().filter(Referral::runsApplication))
+                .anyMatch(initial -> Trail.ids(initial.voters()).contains(self));
+        if (isBootstrapping || (isCaughtUp && files.stream().anyMatch(view -> view.hasVoter(self)))) {
+            return new Step.Store(record.with(record.origin().checked()));
         }
-        return files.stream().anyMatch(view -> view.needs(self)) ? continues : new Step.Store(record.ofEarlierGroup());
+        if (!isCaughtUp) {
+            return waitFor(untilMember());
+        }
+        List<RaftPeer> awaited = new ArrayList<>(witnesses.silent().keySet());
+        awaited.addAll(witnesses.servers(GroupArrival::isAboutToOpenLog));
+        return files.isEmpty() && !awaited.isEmpty()
+                ? waitFor("until " + Survey.names(awaited) + " can name their members: start the servers that are down")
+                : new Step.Store(record.ofEarlierGroup());
+    }
+
+    private static boolean isAboutToOpenLog(Referral reply) {
+        return reply.runsApplication()
+                && reply.hasLog()
+                && reply.record().isConfirmed()
+                && !reply.record().origin().isUndecided();
     }
 
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */

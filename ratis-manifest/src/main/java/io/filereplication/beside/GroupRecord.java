@@ -178,9 +178,8 @@ public record GroupRecord(
         if (log.hasAddedAgain(self)) {
             return with(origin.checked());
         }
-        // No witness can recognize a file group without a history, so GroupArrival checks who its members are.
-        boolean mayBeBootstrapping = isConfirmed && history == null;
-        return mayBeBootstrapping && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup();
+        // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.
+        return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup();
     }
 
     GroupRecord ofEarlierGroup() {

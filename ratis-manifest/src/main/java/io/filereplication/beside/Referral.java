@@ -53,7 +53,12 @@ public record Referral(
         static final View UNKNOWN = new View(GroupMembers.of((RaftConfiguration) null), false, List.of(), true);
 
         boolean needs(RaftPeerId server) {
-            return members.find(server) != null || Trail.ids(oldVoters).contains(server);
+            return members.find(server) != null || hasVoter(server);
+        }
+
+        boolean hasVoter(RaftPeerId server) {
+            return Trail.ids(members.voters()).contains(server)
+                    || Trail.ids(oldVoters).contains(server);
         }
     }
 

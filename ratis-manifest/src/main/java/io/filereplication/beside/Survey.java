@@ -57,10 +57,14 @@ record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
      * @param members those of the application's group. One that lacks that group may not have got it yet
      */
     Survey around(Collection<RaftPeerId> first, Set<RaftPeerId> members) {
-        Set<RaftPeerId> reached = reachedFrom(first, members);
+        return only(reachedFrom(first, members));
+    }
+
+    /** The part of this survey that is about {@code servers}. */
+    Survey only(Set<RaftPeerId> servers) {
         Survey part = new Survey(new LinkedHashMap<>(replies), new LinkedHashMap<>(silent));
-        part.replies.keySet().removeIf(server -> !reached.contains(server.getId()));
-        part.silent.keySet().removeIf(server -> !reached.contains(server.getId()));
+        part.replies.keySet().removeIf(server -> !servers.contains(server.getId()));
+        part.silent.keySet().removeIf(server -> !servers.contains(server.getId()));
         return part;
     }
 

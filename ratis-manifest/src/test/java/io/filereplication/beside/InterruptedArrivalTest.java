@@ -13,6 +13,8 @@ import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Rare sequences that {@link GroupSimulation} has found. They are scripted, because each change alters its seeds. */
 class InterruptedArrivalTest {
@@ -78,6 +80,21 @@ class InterruptedArrivalTest {
     }
 
     @Test
+    void anAbortedAdditionToAnotherGroupDoesNotChangeTheLastVoters() {
+        create(n1);
+        assertServesGroup(n1);
+        delete(n1);
+
+        create(n2);
+        add(n1, voters());
+        n1.applicationLog.last = n2.applicationLog.last;
+        restart(n1);
+        delete(n1, n2);
+
+        assertThat(n1.stored.trail().lastVoters()).containsExactly(n1.peer.getId());
+    }
+
+    @Test
     void theOnlyCopySurvivesAnAdditionThatIsAbortedAfterARestart() {
         create(n1);
         assertServesGroup(n1);
@@ -98,13 +115,16 @@ class InterruptedArrivalTest {
     }
 
     @Test
-    void filesReturnAgainIfAMemberWasKilledBeforeItStoredTheirFirstReturn() {
+    void filesReturnAgainIfAMemberWasKilledBeforeItConfirmedTheirFirstReturn() {
         create(n1, n2, n3);
         assertServesGroup(n1);
         delete(n1, n2, n3);
 
+        add(n1, voters(n1, n2, n3));
+        await(() -> n1.stored.origin().returns());
         stalled.add(n1.peer.getId());
-        create(n1, n2, n3);
+        add(n2, voters(n1, n2, n3));
+        add(n3, voters(n1, n2, n3));
         configure(n1, n2);
         remove(n3);
         remove(n2);
@@ -115,29 +135,28 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
     }
 
-    @Test
-    void aLogWithoutAHistoryKeepsItsVoteIfItsServerJoinsTheReturnedGroup() {
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aVoterThatJoinsAgainKeepsItsLogIfOnlyOneOfTwoLogsHasTheHistory(boolean hasHistory) {
         add(n1, voters(n1, n2));
         add(n2, voters(n1, n2));
         await(() -> hasHistoryEntry(n1) || hasHistoryEntry(n2));
-        FakeServer leader = hasHistoryEntry(n1) ? n1 : n2;
-        FakeServer follower = leader == n1 ? n2 : n1;
+        FakeServer staying = hasHistoryEntry(n1) == hasHistory ? n2 : n1;
+        FakeServer rejoining = staying == n1 ? n2 : n1;
         for (FakeServer server : List.of(n1, n2)) {
             stalled.add(server.peer.getId());
             cluster.files.stop(server.peer);
+            server.filesLog.committed = server.filesLog.last.at(0);
         }
-        configure(leader);
-        delete(follower, leader);
-        assertThat(hasHistoryEntry(follower)).isFalse();
+        configure(staying);
+        delete(rejoining, staying);
+        assertThat(hasHistoryEntry(rejoining)).isNotEqualTo(hasHistoryEntry(staying));
 
-        stalled.add(leader.peer.getId());
-        create(leader);
-        add(follower, voters());
-        configure(leader, follower);
-        cluster.time.pass(Duration.ofSeconds(5));
-        stalled.clear();
+        create(staying);
+        add(rejoining, voters());
+        configure(staying, rejoining);
 
-        assertServesGroup(follower);
+        assertServesGroup(rejoining);
     }
 
     private static boolean hasHistoryEntry(FakeServer server) {
