@@ -419,7 +419,9 @@ final class GroupArrival {
     /** No voter has the files, but they may be on a former member, or about to begin on another server. */
     private Optional<String> obstacleAtFormerMembers() {
         if (isFounder()) {
-            return Optional.empty();
+            // A listener gets the voters as its peers even if it joins later, so it only looks like a founder.
+            boolean isListener = Trail.ids(members.listeners()).contains(self);
+            return isListener ? Optional.of("until a voter has started them") : Optional.empty();
         }
         Optional<RaftPeer> beginning = fellows.servers(GroupArrival::isAboutToBootstrap).stream()
                 .findFirst()

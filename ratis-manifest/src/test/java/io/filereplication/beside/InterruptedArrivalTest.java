@@ -10,6 +10,8 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -92,6 +94,31 @@ class InterruptedArrivalTest {
         delete(n1, n2);
 
         assertThat(n1.stored.trail().lastVoters()).containsExactly(n1.peer.getId());
+    }
+
+    @Test
+    void aNewListenerDoesNotBootstrapWhileTheFilesWaitOnAFormerMember() {
+        create(n1);
+        assertServesGroup(n1);
+        n2.isCutOff = true;
+        stalled.add(n1.peer.getId());
+        add(n2, voters());
+        configure(n2);
+        remove(n1);
+        n1.stop();
+        stalled.clear();
+        remove(n2);
+        n2.isCutOff = false;
+
+        create(n2);
+        RaftPeer.Builder listener = RaftPeer.newBuilder(n3.peer).setStartupRole(RaftPeerRole.LISTENER);
+        GroupMembers both = voters(n2).with(listener.build());
+        add(n3, both);
+        configure(both);
+        cluster.time.pass(Duration.ofSeconds(10));
+        n1.start();
+
+        assertServesGroup(n2);
     }
 
     @Test
@@ -181,14 +208,18 @@ class InterruptedArrivalTest {
     }
 
     private void configure(FakeServer... servers) {
-        GroupMembers next = voters(servers);
+        configure(voters(servers));
+    }
+
+    private void configure(GroupMembers next) {
         cluster.layout = next;
         await(() -> {
             cluster.application.members.values().stream()
                     .filter(member ->
                             member.isStable() && !member.members().now().isSame(next))
                     .forEach(leader -> leader.change(next));
-            return Stream.of(servers)
+            return next.all().stream()
+                    .map(cluster::server)
                     .map(FakeServer::application)
                     .allMatch(member -> member.hasCommittedMembers()
                             && member.members().now().isSame(next));
