@@ -1,5 +1,6 @@
 package io.filereplication.shipping;
 
+import io.filereplication.workaround.PrivateAccess;
 import java.io.IOException;
 import java.util.function.LongSupplier;
 import org.apache.ratis.server.protocol.TermIndex;
@@ -16,11 +17,10 @@ import org.jspecify.annotations.Nullable;
  * <p>Only the thread that applies the log uses the indexes, except before that thread starts.
  */
 final class LogRetention {
-    /** The method of Ratis that compares the applied index with the last snapshot. */
-    static final String DECIDING_METHOD = "shouldTakeSnapshot";
-
-    static final String DECIDING_CLASS = "StateMachineUpdater";
-    /** Ratis's method is the fifth frame, or a later one if the application wraps the plugin's state machine. */
+    /**
+     * Ratis's {@code shouldTakeSnapshot} is the fifth frame, or a later one if the application wraps the plugin's state
+     * machine.
+     */
     private static final int MAX_FRAMES = 10;
 
     private final StateMachine own;
@@ -100,7 +100,7 @@ final class LogRetention {
     private static boolean isRatisDeciding() {
         return StackWalker.getInstance()
                 .walk(frames -> frames.limit(MAX_FRAMES)
-                        .anyMatch(frame -> frame.getClassName().endsWith(DECIDING_CLASS)
-                                && frame.getMethodName().equals(DECIDING_METHOD)));
+                        .anyMatch(frame -> PrivateAccess.SNAPSHOT_DECISION.isFrameOf(
+                                "shouldTakeSnapshot", frame.getClassName(), frame.getMethodName())));
     }
 }

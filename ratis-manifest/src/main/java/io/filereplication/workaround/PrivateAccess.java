@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -29,7 +30,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The private members of Ratis that one workaround uses.
+ * The private members of Ratis that one workaround uses, or recognizes on a stack.
  *
  * <p>All reflection into Ratis is declared here, and looked up when the first plugin is built. If a member is missing,
  * the workaround is off, and the log and the status say so. The state is static, because it depends only on the class
@@ -161,6 +162,17 @@ public final class PrivateAccess {
             field("LeaderStateImpl", "followerMaxGapThreshold", long.class),
             method("LeaderStateImpl", "submitUpdateCommitEvent", void.class));
 
+    public static final PrivateAccess SNAPSHOT_DECISION = new PrivateAccess(
+            "while a member downloads a snapshot, the others may take a snapshot after each log entry",
+            "pause writes until that member has caught up",
+            method("StateMachineUpdater", "shouldTakeSnapshot", boolean.class));
+
+    static final PrivateAccess REMOVED_LEADER = new PrivateAccess(
+            "a leader that has removed itself may hang while it closes its group",
+            "transfer the leadership before you remove the leader",
+            method("LeaderStateImpl", "checkAndUpdateConfiguration", void.class),
+            method("util.ConcurrentUtils", "shutdownAndWait", void.class, ExecutorService.class));
+
     private static final List<PrivateAccess> ALL = List.of(
             LISTENER_STAGING,
             LISTENER_ROLE,
@@ -180,6 +192,8 @@ public final class PrivateAccess {
             PEER_CHANNEL,
             APPEND_STREAM,
             CACHE_EVICTION,
+            SNAPSHOT_DECISION,
+            REMOVED_LEADER,
             SERVER_LIFE_CYCLE);
 
     private final String consequence;
@@ -296,6 +310,19 @@ public final class PrivateAccess {
         } else {
             LOG.debug("{}: Ratis has rejected a workaround", name, failure);
         }
+    }
+
+    /**
+     * Returns true if the stack frame with this class and method runs the method that was declared as {@code name}.
+     * Returns false if the workaround is off.
+     */
+    public boolean isFrameOf(String name, String frameClass, String frameMethod) {
+        if (problem.get() != null) {
+            return false;
+        }
+        Method method = (Method) Objects.requireNonNull(members.get(name), name);
+        return frameMethod.equals(name)
+                && frameClass.endsWith(method.getDeclaringClass().getSimpleName());
     }
 
     /** Writes the field that was declared with this name. */

@@ -1,7 +1,7 @@
 package io.filereplication.workaround;
 
+import java.util.stream.Stream;
 import org.apache.ratis.server.RaftServer;
-import org.apache.ratis.util.ConcurrentUtils;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
 
@@ -27,21 +27,25 @@ public final class RemovedLeaderFix {
         Thread[] threads = new Thread[division.getThreadGroup().activeCount()];
         int count = division.getThreadGroup().enumerate(threads);
         for (int i = 0; i < count; i++) {
-            if (threads[i].getName().equals(division.getMemberId() + "-LeaderStateImpl")
-                    && awaitsRequests(threads[i], division)) {
+            if (threads[i].getName().startsWith(division.getMemberId() + "-") && awaitsRequests(threads[i], division)) {
                 threads[i].interrupt();
             }
         }
     }
 
     /** The earlier steps of the close write to the disk, and must not be interrupted. */
-    private static boolean awaitsRequests(Thread leader, RaftServer.Division division) {
-        StackTraceElement[] frames = leader.getStackTrace();
+    private static boolean awaitsRequests(Thread thread, RaftServer.Division division) {
+        StackTraceElement[] frames = thread.getStackTrace();
         for (int i = 1; i < frames.length; i++) {
             if (frames[i].getClassName().equals(division.getClass().getName())) {
-                return frames[i - 1].getClassName().equals(ConcurrentUtils.class.getName());
+                return isFrameOf("shutdownAndWait", frames[i - 1])
+                        && Stream.of(frames).anyMatch(frame -> isFrameOf("checkAndUpdateConfiguration", frame));
             }
         }
         return false;
+    }
+
+    private static boolean isFrameOf(String method, StackTraceElement frame) {
+        return PrivateAccess.REMOVED_LEADER.isFrameOf(method, frame.getClassName(), frame.getMethodName());
     }
 }

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * Runs one node in a program that has no Micrometer, and a Ratis in which a private method and a private field have
+ * Runs one node in a program that has no Micrometer, and a Ratis in which some private methods and a private field have
  * other names.
  */
 @Tag("slow")
@@ -69,7 +69,10 @@ class OtherClassPathTest {
                 }
                 String code = new String(in.readAllBytes(), ISO_8859_1);
                 if (name.startsWith("org.apache.ratis.server.impl.")) {
-                    code = code.replace("catchUp", "catchOn").replace("initialConf", "initialKonf");
+                    code = code.replace("catchUp", "catchOn")
+                            .replace("initialConf", "initialKonf")
+                            .replace("shouldTakeSnapshot", "shouldMakeSnapshot")
+                            .replace("checkAndUpdateConfiguration", "checkAndChangeConfiguration");
                 }
                 return defineClass(name, code.getBytes(ISO_8859_1), 0, code.length());
             } catch (IOException e) {
@@ -148,7 +151,11 @@ class OtherClassPathTest {
                                 .contains("FollowerInfoImpl.catchUp", "no member can be added", "restart the leader")
                                 .contains("Use Ratis " + RatisVersion.TESTED),
                         second -> assertThat(second)
-                                .contains("ConfigurationManager.initialConf", "setDataStreamAddresses"))
+                                .contains("ConfigurationManager.initialConf", "setDataStreamAddresses"),
+                        third -> assertThat(third)
+                                .contains("StateMachineUpdater.shouldTakeSnapshot", "after each log entry"),
+                        fourth -> assertThat(fourth)
+                                .contains("LeaderStateImpl.checkAndUpdateConfiguration", "has removed itself"))
                 .allSatisfy(problem -> assertThat(log)
                         .filteredOn(line -> line.endsWith(problem + " [workaround_off]"))
                         .singleElement()

@@ -700,13 +700,6 @@ class ShippedStateMachineTest {
         }
     }
 
-    @Test
-    void ratisHasTheMethodThatGetsTheOlderIndex() throws Exception {
-        assertThat(Class.forName("org.apache.ratis.server.impl." + LogRetention.DECIDING_CLASS)
-                        .getDeclaredMethod(LogRetention.DECIDING_METHOD))
-                .isNotNull();
-    }
-
     /**
      * Applies entries like Ratis, and returns the snapshot that Ratis knows. Fails if Ratis asks more often than a
      * snapshot is due.
