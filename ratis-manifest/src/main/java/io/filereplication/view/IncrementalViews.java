@@ -8,7 +8,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.Trees;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.view.ViewFollowers.Edit;
-import io.filereplication.view.ViewFollowers.Made;
+import io.filereplication.view.ViewLeases.Made;
 import java.io.IOException;
 import java.nio.file.DirectoryNotEmptyException;
 import java.nio.file.Files;

@@ -6,7 +6,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.store.ViewStore;
 import io.filereplication.store.ViewStore.Reclaimable;
 import io.filereplication.trash.TrashLimits;
-import io.filereplication.view.ViewFollowers.Made;
+import io.filereplication.view.ViewLeases.Made;
 import io.filereplication.view.ViewLeases.Stall;
 import io.filereplication.view.ViewLeases.Use;
 import java.io.IOException;

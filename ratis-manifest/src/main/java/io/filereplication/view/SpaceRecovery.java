@@ -55,15 +55,17 @@ final class SpaceRecovery {
     private int missingFiles;
 
     SpaceRecovery(
-            ViewFollowers.Node node,
+            Manifest manifest,
+            ViewStore files,
+            Puller puller,
             Supplier<List<Stall>> stalled,
             Supplier<CompletableFuture<Long>> barrier,
             Scheduler scheduler,
             Predicate<Runnable> tryExecute,
             NodeLog log) {
-        this.manifest = node.manifest();
-        this.files = node.files();
-        this.puller = node.puller();
+        this.manifest = manifest;
+        this.files = files;
+        this.puller = puller;
         this.stalled = stalled;
         this.barrier = barrier;
         this.scheduler = scheduler;

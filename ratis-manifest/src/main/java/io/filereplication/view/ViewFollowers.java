@@ -18,6 +18,7 @@ import io.filereplication.time.Backoff;
 import io.filereplication.time.Callbacks;
 import io.filereplication.time.Scheduler;
 import io.filereplication.time.Scheduler.Cancellable;
+import io.filereplication.view.ViewLeases.Made;
 import io.filereplication.view.ViewLeases.Phase;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -125,9 +126,6 @@ public final class ViewFollowers implements ManifestListener {
      */
     public record Edit(long index, FilePath path, @Nullable FileEntry entry) {}
 
-    /** A view on the disk. */
-    record Made(Path directory, View view) {}
-
     /**
      * The passes up to the next successful one.
      *
@@ -191,7 +189,15 @@ public final class ViewFollowers implements ManifestListener {
         this.log = log;
         this.recovery = node == null || timer == null
                 ? null
-                : new SpaceRecovery(node, this::stalls, barrier, timer, task -> tryExecute(threads.own(), task), log);
+                : new SpaceRecovery(
+                        node.manifest(),
+                        node.files(),
+                        node.puller(),
+                        this::stalls,
+                        barrier,
+                        timer,
+                        task -> tryExecute(threads.own(), task),
+                        log);
     }
 
     /** See {@link io.filereplication.FileReplication#follow}. */
@@ -233,15 +239,9 @@ public final class ViewFollowers implements ManifestListener {
                 .toList();
     }
 
-    /** Returns true if the links of a view, or a file that it waits for, do not fit on the disk. */
-    static boolean isLackOfSpace(StorageException why) {
-        return why.kind() == StorageException.Kind.NO_ROOM
-                || (why.getCause() instanceof StorageException cause && isLackOfSpace(cause));
-    }
-
     /** Returns false for a wait that ends by itself. */
     private static boolean isFault(StorageException why) {
-        return why.kind() != StorageException.Kind.BUSY || isLackOfSpace(why);
+        return why.kind() != StorageException.Kind.BUSY || ViewLeases.isLackOfSpace(why);
     }
 
     private long nanoTime() {
@@ -323,7 +323,7 @@ public final class ViewFollowers implements ManifestListener {
          * executor cannot be the owner, because closing deletes the views before it returns, also after the node's
          * threads have ended.
          */
-        private final Lock passing = new ReentrantLock();
+        private final Lock passing = timer == null ? new ReentrantLock() : timer.newLock();
 
         /** The status reads this without the lock. */
         private volatile State state = new Settled();
@@ -485,7 +485,7 @@ public final class ViewFollowers implements ManifestListener {
                 removeUnused();
             }
             leases.failed(why);
-            if (recovery != null && isLackOfSpace(why)) {
+            if (recovery != null && ViewLeases.isLackOfSpace(why)) {
                 recovery.request();
             }
             if (isFault || lag().compareTo(QUIET_WAIT) >= 0) {

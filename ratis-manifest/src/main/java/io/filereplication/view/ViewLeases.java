@@ -6,7 +6,6 @@ import io.filereplication.FileReplication.View;
 import io.filereplication.FollowedViews.Lease;
 import io.filereplication.StorageException;
 import io.filereplication.log.Reasons;
-import io.filereplication.view.ViewFollowers.Made;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Comparator;
@@ -72,6 +71,9 @@ final class ViewLeases {
         /** A lease has stayed open while new ones were withheld, so withholding them again would not help. */
         OVERDUE
     }
+
+    /** A view on the disk. */
+    record Made(Path directory, View view) {}
 
     record Held(Made view, Use use) {}
 
@@ -204,9 +206,15 @@ final class ViewLeases {
         return open.isEmpty();
     }
 
+    /** Returns true if the links of a view, or a file that it waits for, do not fit on the disk. */
+    static boolean isLackOfSpace(StorageException why) {
+        return why.kind() == StorageException.Kind.NO_ROOM
+                || (why.getCause() instanceof StorageException cause && isLackOfSpace(cause));
+    }
+
     /** Returns this follower's views if its last pass has failed for lack of space. */
     synchronized Optional<Stall> stall() {
-        if (phase != Phase.FOLLOWING || failure == null || !ViewFollowers.isLackOfSpace(failure)) {
+        if (phase != Phase.FOLLOWING || failure == null || !isLackOfSpace(failure)) {
             return Optional.empty();
         }
         Map<Path, Held> held = new HashMap<>();
@@ -229,7 +237,7 @@ final class ViewLeases {
 
     /** The message of a failed pass, with the way out of a lack of space. */
     synchronized String describe(StorageException why) {
-        return Reasons.of(why) + (advice != null && ViewFollowers.isLackOfSpace(why) ? ". " + advice : "");
+        return Reasons.of(why) + (advice != null && isLackOfSpace(why) ? ". " + advice : "");
     }
 
     /** Gives no new leases until the next view or {@link #serveAgain}, so that the open ones can end. */

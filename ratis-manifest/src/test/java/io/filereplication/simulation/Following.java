@@ -5,7 +5,6 @@ import io.filereplication.FileReplication;
 import io.filereplication.FollowedViews;
 import io.filereplication.StorageException;
 import java.io.IOException;
-import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -45,23 +44,8 @@ final class Following {
 
     private void begin() throws StorageException {
         FollowedViews followed = node.world().variant().follow(life, prefix, directory);
-        useVirtualLock(followed);
         views = followed;
         followed.onNewView(() -> read(followed));
-    }
-
-    /**
-     * A follower holds a real lock while it uses the disk, so a second task would block the kernel. Its first pass has
-     * not begun yet.
-     */
-    private void useVirtualLock(FollowedViews followed) {
-        try {
-            Field lock = followed.getClass().getDeclaredField("passing");
-            lock.setAccessible(true);
-            lock.set(followed, new VirtualLock(kernel));
-        } catch (ReflectiveOperationException e) {
-            throw new LinkageError("The lock of a follower has changed", e);
-        }
     }
 
     private void read(FollowedViews followed) {
