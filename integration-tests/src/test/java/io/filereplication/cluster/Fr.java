@@ -2,8 +2,6 @@ package io.filereplication.cluster;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.filereplication.plugin.FileReplicationNode;
-import io.filereplication.plugin.ReplicatedGroup;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -49,14 +47,6 @@ public final class Fr {
 
     private static Class<?> type(String name) throws ClassNotFoundException {
         return COMMANDS.loadClass("io.filereplication." + name);
-    }
-
-    /** Gives the node a control socket. */
-    public static AutoCloseable listen(FileReplicationNode node, Path storageRoot, Path socket)
-            throws ReflectiveOperationException {
-        return (AutoCloseable) type("node.command.ControlServer")
-                .getMethod("listen", Path.class, ReplicatedGroup.class, String.class, Path.class)
-                .invoke(null, socket, node.group(), "files", storageRoot);
     }
 
     public static Said run(List<String> arguments) throws ReflectiveOperationException {

@@ -11,6 +11,7 @@ import io.filereplication.FileReplication;
 import io.filereplication.cluster.Fr;
 import io.filereplication.cluster.S3Connection;
 import io.filereplication.cluster.TestCluster;
+import io.filereplication.node.command.ControlServer;
 import io.filereplication.plugin.FileReplicationNode;
 import io.filereplication.plugin.ReplicatedGroup;
 import io.filereplication.s3.S3Endpoint;
@@ -102,7 +103,8 @@ final class Nodes {
         running.put(
                 number,
                 new Doors(
-                        Fr.listen(node, root(number), home(number).resolve("control.socket")),
+                        ControlServer.listen(
+                                home(number).resolve("control.socket"), node.group(), "files", root(number)),
                         S3Endpoint.newBuilder(node.files(), anyPort, keys).start()));
     }
 

@@ -89,15 +89,20 @@ public final class RaftInterceptors implements GrpcServices.Customizer {
                         .noneMatch(address -> address.getPort() == local.getPort());
     }
 
-    private final class OwnCalls implements ServerInterceptor {
-        private final List<ServerInterceptor> chain = interceptors;
+    /** Passes each call to the plugin's server through the {@link #chain}. */
+    public final class OwnCalls implements ServerInterceptor {
+        private OwnCalls() {}
+
+        public List<ServerInterceptor> chain() {
+            return interceptors;
+        }
 
         @Override
         public <Q, R> ServerCall.Listener<Q> interceptCall(
                 ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> ratis) {
             ServerCallHandler<Q, R> handler = ratis;
             if (!isForAnotherServer(call)) {
-                for (ServerInterceptor interceptor : chain) {
+                for (ServerInterceptor interceptor : chain()) {
                     ServerCallHandler<Q, R> inner = handler;
                     handler = (passed, metadata) -> interceptor.interceptCall(passed, metadata, inner);
                 }

@@ -2,8 +2,10 @@ package io.filereplication.plugin;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.InstanceOfAssertFactories.LIST;
+import static org.assertj.core.api.InstanceOfAssertFactories.type;
 
 import io.filereplication.wire.ClusterSecrets;
+import io.filereplication.workaround.RaftInterceptors.OwnCalls;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.EnumSet;
@@ -49,8 +51,8 @@ class HostChangesTest {
         // gRPC's builder has no getter for its interceptors. The only one passes each call through all of ours.
         assertThat(neverStarted)
                 .extracting("serverImplBuilder.interceptors", LIST)
-                .singleElement()
-                .extracting("chain", LIST)
+                .singleElement(type(OwnCalls.class))
+                .extracting(OwnCalls::chain, LIST)
                 .extracting(interceptor -> interceptor.getClass().getSimpleName())
                 .isNotEmpty()
                 .hasSameElementsAs(documented);

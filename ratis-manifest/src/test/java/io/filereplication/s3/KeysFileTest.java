@@ -51,7 +51,8 @@ class KeysFileTest {
     void aNoBreakSpaceStaysInTheSecretAndOnlyItsLineIsNamed() throws Exception {
         Path file = write("aws_secret_access_key =\u00a0" + SECRET);
 
-        assertThat(new KeysFile(file).get("a")).hasFieldOrPropertyWithValue("secret", "\u00a0" + SECRET);
+        AccessKey expected = new AccessKey("a", "\u00a0" + SECRET, true, null);
+        assertThat(new KeysFile(file).get("a").signingKey("scope")).isEqualTo(expected.signingKey("scope"));
         assertThat(warnings()).singleElement().asString().contains("Line 4 of " + file);
         assertThat(log.toString(UTF_8)).doesNotContain(SECRET);
     }

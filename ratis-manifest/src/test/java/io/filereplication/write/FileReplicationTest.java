@@ -250,8 +250,9 @@ final class FileReplicationTest {
         }
         node.startPulling();
 
-        node.time.advance(Duration.ofMinutes(10));
+        assertThat(put(A, BYTES)).isCompleted();
 
+        assertThat(node.published(A)).isEqualTo(BYTES);
         assertThat(node.kept()).isEmpty();
     }
 

@@ -22,6 +22,8 @@ import io.filereplication.store.Store;
 import io.filereplication.store.StoreHost;
 import io.filereplication.testing.WatchedStore;
 import io.filereplication.time.ThreadScheduler;
+import java.lang.management.ManagementFactory;
+import java.lang.management.ThreadInfo;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
@@ -33,7 +35,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -217,7 +218,8 @@ class PullerThreadsTest {
             if (method.equals("keep") && keeps.incrementAndGet() == 1) {
                 await().atMost(Duration.ofSeconds(30))
                         .until(() -> fetched.size() == batches
-                                && fetched.stream().allMatch(worker -> worker.equals(self) || awaitsTurn(worker)));
+                                && fetched.stream()
+                                        .allMatch(worker -> worker.equals(self) || awaitsLockOf(self, worker)));
             }
         };
         try (Puller busy = new Puller(
@@ -241,9 +243,9 @@ class PullerThreadsTest {
         assertThat(keeps.get()).isBetween(1, 2);
     }
 
-    private static boolean awaitsTurn(Thread worker) {
-        return Stream.of(worker.getStackTrace())
-                .anyMatch(frame -> frame.getMethodName().equals("runLockedIf"));
+    private static boolean awaitsLockOf(Thread owner, Thread worker) {
+        ThreadInfo info = ManagementFactory.getThreadMXBean().getThreadInfo(worker.getId());
+        return info != null && info.getLockOwnerId() == owner.getId();
     }
 
     /**

@@ -18,6 +18,7 @@ import io.filereplication.disk.Names;
 import io.filereplication.disk.PartialFile;
 import io.filereplication.store.LocalFiles.Emptied;
 import io.filereplication.store.LocalFiles.Opening;
+import io.filereplication.store.LocalFiles.TrashStatus;
 import io.filereplication.store.PromiseResult.Promised;
 import io.filereplication.store.PullStore.Evidence;
 import io.filereplication.trash.TrashLimits;
@@ -187,7 +188,7 @@ final class TrashTest {
         assertThat(store.isInTrash(file)).isTrue();
         assertThat(store.trash())
                 .isEqualTo(waiting)
-                .extracting("files", "bytes", "oldest")
+                .extracting(TrashStatus::files, TrashStatus::bytes, TrashStatus::oldest)
                 .containsExactly(1L, 100L, fixture.now);
     }
 
