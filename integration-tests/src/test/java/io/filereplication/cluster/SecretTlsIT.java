@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** TLS from the secret, on real nodes in one JVM. {@link SecurityIT} rotates the secret. */
+/** TLS from the secret, on real nodes in one JVM. {@link SecretsIT} rotates the secret. */
 @Tag("slow")
 class SecretTlsIT {
     @TempDir

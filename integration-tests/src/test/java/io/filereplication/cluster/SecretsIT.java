@@ -31,12 +31,13 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Secrets rotate without authentication failures, and never appear in a log. */
 @Tag("slow")
 class SecretsIT {
-    private static final int ROTATIONS = 10;
-    private static final int FILES = 1_000;
+    private static final int FILES_PER_ROTATION = 100;
     private static final int AT_ONCE = 10;
 
     @TempDir
@@ -46,18 +47,19 @@ class SecretsIT {
     private final Map<String, byte[]> expected = new TreeMap<>();
 
     /**
-     * Ten rotations of three steps each, while all nodes put files. At each step, a different node gets the new secrets
+     * Rotates the secret in three steps, while all nodes put files. At each step, a different node gets the new secrets
      * file later than the others.
      */
-    @Test
+    @ParameterizedTest
+    @CsvSource({"10, false", "1, true"})
     @Timeout(value = 5, unit = TimeUnit.MINUTES)
-    void tenRotationsWhileAThousandFilesReplicateCauseNotOneAuthenticationFailure() throws Exception {
+    void rotationsWhileFilesReplicateCauseNoAuthenticationFailure(int rotations, boolean hasTls) throws Exception {
         try (TestCluster cluster = new TestCluster(directory, 3)) {
-            List<List<String>> steps = steps();
+            List<List<String>> steps = steps(rotations);
             for (int i = 1; i <= 3; i++) {
                 write(i, steps.get(0));
                 ClusterSecrets ofNode = ClusterSecrets.fromFile(secretsFile(i));
-                cluster.customize(i, node -> node.setSecrets(ofNode));
+                cluster.customize(i, node -> (hasTls ? node.tlsFromSecret() : node).setSecrets(ofNode));
             }
             cluster.start();
             for (int step = 1; step < steps.size(); step++) {
@@ -71,7 +73,7 @@ class SecretsIT {
                 write(behind, steps.get(step));
                 replicateUntilSeen(cluster, steps.get(step), 0);
             }
-            while (expected.size() < FILES) {
+            while (expected.size() < rotations * FILES_PER_ROTATION) {
                 put(cluster);
             }
             cluster.assertConverged(expected);
@@ -82,7 +84,7 @@ class SecretsIT {
                 assertThat(cluster.node(i).group().pullStats().get(PullNumber.FAILED))
                         .isZero();
                 assertThat(cluster.node(i).group().serveStats().authFailures()).isEmpty();
-                assertThat(cluster.node(i).secretIds()).containsExactly("k" + ROTATIONS);
+                assertThat(cluster.node(i).secretIds()).containsExactly("k" + rotations);
             }
         }
     }
@@ -91,9 +93,9 @@ class SecretsIT {
      * Ids in the secrets file at each step. A rotation adds the new secret at the end, moves it to the front, and
      * removes the old one.
      */
-    private static List<List<String>> steps() {
+    private static List<List<String>> steps(int rotations) {
         List<List<String>> steps = new ArrayList<>(List.of(List.of("k0")));
-        for (int i = 0; i < ROTATIONS; i++) {
+        for (int i = 0; i < rotations; i++) {
             steps.add(List.of("k" + i, "k" + (i + 1)));
             steps.add(List.of("k" + (i + 1), "k" + i));
             steps.add(List.of("k" + (i + 1)));

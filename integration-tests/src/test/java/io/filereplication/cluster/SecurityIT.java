@@ -8,7 +8,6 @@ import static org.awaitility.Awaitility.await;
 import io.filereplication.FilePath;
 import io.filereplication.NodeId;
 import io.filereplication.fetch.FetchException;
-import io.filereplication.pull.PullNumber;
 import io.filereplication.wire.ClientSession;
 import io.filereplication.wire.ClusterSecrets;
 import io.filereplication.wire.ProofFailure;
@@ -16,17 +15,11 @@ import io.filereplication.wire.WireException;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.SocketTimeoutException;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
-import java.util.stream.IntStream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
@@ -37,12 +30,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
-/** TLS with a private certificate authority, and rotation of secrets, on three real nodes in one JVM. */
+/** TLS with a private certificate authority, on three real nodes in one JVM. */
 @Tag("slow")
 class SecurityIT {
     /** Each side of an HTTP/2 connection first sends a SETTINGS frame. See RFC 9113, section 6.5. */
@@ -196,64 +186,6 @@ class SecurityIT {
             }
             return lengthAndKind[3];
         }
-    }
-
-    /**
-     * Rotates the secret by the three steps in the Javadoc of {@link ClusterSecrets}. Each step reaches all nodes
-     * before the next begins.
-     */
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    @Timeout(value = 5, unit = TimeUnit.MINUTES)
-    void secretsRotateWhileFilesKeepComingWithoutOneRefusal(boolean hasTls) throws Exception {
-        for (int i = 1; i <= 3; i++) {
-            write(i, "old");
-            ClusterSecrets ofNode = ClusterSecrets.fromFile(secretsFile(i));
-            cluster.customize(i, node -> (hasTls ? node.tlsFromSecret() : node).setSecrets(ofNode));
-        }
-        cluster.start();
-        put(1, 1 << 20);
-        cluster.assertConverged(expected);
-
-        for (List<String> step : List.of(List.of("old", "new"), List.of("new", "old"), List.of("new"))) {
-            for (int i = 1; i <= 3; i++) {
-                write(i, step.toArray(String[]::new));
-                put(i, 100_000);
-            }
-            while (!IntStream.rangeClosed(1, 3)
-                    .allMatch(i -> cluster.node(i).secretIds().equals(step))) {
-                put(1 + expected.size() % 3, 1_000);
-                cluster.assertConverged(expected);
-            }
-        }
-        put(2, 100_000);
-        cluster.assertConverged(expected);
-
-        for (int i = 1; i <= 3; i++) {
-            assertThat(cluster.node(i).group().pullStats().get(PullNumber.AUTH_FAILURE))
-                    .isZero();
-            assertThat(cluster.node(i).group().pullStats().get(PullNumber.FAILED))
-                    .isZero();
-        }
-    }
-
-    private Path secretsFile(int node) {
-        return directory.resolve("secrets" + node);
-    }
-
-    /** Replaces the secrets file atomically, as an operator should. */
-    private void write(int node, String... ids) throws IOException {
-        StringBuilder lines = new StringBuilder();
-        for (String id : ids) {
-            lines.append(id)
-                    .append(':')
-                    .append((id.equals("old") ? "0a" : "f1").repeat(32))
-                    .append('\n');
-        }
-        Path next = directory.resolve("next" + node);
-        Files.writeString(next, lines, StandardCharsets.US_ASCII);
-        Files.setPosixFilePermissions(next, PosixFilePermissions.fromString("rw-------"));
-        Files.move(next, secretsFile(node), StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
     }
 
     private void put(int node, int bytes) throws Exception {

@@ -18,7 +18,7 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Short runs of the demo and of the losses campaign. */
+/** Short runs of the demo and of the losses campaign. The stage "demo" of CI runs the demo under normal conditions. */
 @Tag("slow")
 class DemoIT {
     private static final Path GCC = Path.of("/usr/bin/gcc");
@@ -30,24 +30,6 @@ class DemoIT {
 
     @TempDir
     Path home;
-
-    private void assertDemoPasses(Commands nodes) throws InterruptedException {
-        boolean isRight = new Demo(out, 5, 2).run(nodes);
-
-        assertThat(said.toString(StandardCharsets.UTF_8))
-                // A replay may also fetch inputs before it reaches their merge.
-                .containsPattern("n3 caught up by log replay. It had to fetch [2-8] files, and now has all 3")
-                .contains("n1 caught up from a snapshot. It had to fetch 2 files, and now has all 5")
-                .contains("The demo passed");
-        assertThat(isRight).isTrue();
-    }
-
-    @Test
-    void everyQueryOverAViewIsRightWhileFilesAreMergedAndKilledNodesCatchUp() throws Exception {
-        try (Commands nodes = new Commands(home)) {
-            assertDemoPasses(nodes);
-        }
-    }
 
     /** The library mac.c imitates a Mac for the nodes and commands. */
     @Test
@@ -66,8 +48,14 @@ class DemoIT {
 
         try (Commands nodes =
                 new Commands(disk, List.of(), Map.of("LD_PRELOAD", library.toString(), "MAC_DISK", disk.toString()))) {
-            assertDemoPasses(nodes);
+            boolean isRight = new Demo(out, 5, 2).run(nodes);
 
+            assertThat(said.toString(StandardCharsets.UTF_8))
+                    // A replay may also fetch inputs before it reaches their merge.
+                    .containsPattern("n3 caught up by log replay. It had to fetch [2-8] files, and now has all 3")
+                    .contains("n1 caught up from a snapshot. It had to fetch 2 files, and now has all 5")
+                    .contains("The demo passed");
+            assertThat(isRight).isTrue();
             assertThat(nodes.directory("n1").resolve("log")).content().contains("ignores case");
         }
     }
