@@ -18,7 +18,6 @@
   </licenses>
 
   <modules>
-    <module>.mvn/static-checks.xml</module>
     <module>replication-core</module>
     <module>ratis-manifest</module>
     <module>integration-tests</module>
@@ -99,6 +98,9 @@
     <!-- Failsafe 3.6 ignores -DskipTests, so skipITs follows skipTests. -->
     <skipTests>false</skipTests>
     <skipITs>${skipTests}</skipITs>
+    <!-- Each test of the two libraries belongs to exactly one of these sets. The stages of .ci/run skip each other's sets. -->
+    <skipLibraryTests>${skipTests}</skipLibraryTests>
+    <skipSimulationTests>${skipTests}</skipSimulationTests>
     <spotless.check.skip>${skipChecks}</spotless.check.skip>
     <testCompile.skip>false</testCompile.skip>
     <proto.directory>${project.basedir}/src/main/proto</proto.directory>
@@ -693,6 +695,9 @@
     <profile>
       <!-- mvn -B -ntp -Pslow verify: runs the static checks, and exactly the tests that "mvn verify" leaves out. -->
       <id>slow</id>
+      <modules>
+        <module>.mvn/static-checks.xml</module>
+      </modules>
       <properties>
         <groups>slow,root</groups>
         <excludedGroups />
@@ -700,31 +705,32 @@
       </properties>
     </profile>
     <profile>
-      <!-- For .ci/run: uses the classes and archives that "mvn verify" has just built and checked. The static checks still compile all sources. -->
+      <!-- For .ci/run: only runs tests, with the classes and archives of the last build. It writes no classes or resources, so other stages can use them meanwhile. -->
       <id>prebuilt</id>
       <properties>
+        <protobuf.skip>true</protobuf.skip>
+        <maven.antrun.skip>true</maven.antrun.skip>
         <maven.main.skip>true</maven.main.skip>
         <testCompile.skip>true</testCompile.skip>
         <enforcer.skip>true</enforcer.skip>
         <assembly.skipAssembly>true</assembly.skipAssembly>
         <japicmp.skip>true</japicmp.skip>
+        <skipChecks>true</skipChecks>
       </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-resources-plugin</artifactId>
+            <configuration>
+              <skip>true</skip>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <profile>
-      <!-- A test that is named with -Dtest runs, whatever its tags. -->
-      <id>named-tests</id>
-      <activation>
-        <property>
-          <name>test</name>
-        </property>
-      </activation>
-      <properties>
-        <groups />
-        <excludedGroups />
-      </properties>
-    </profile>
-    <profile>
-      <!-- The same for -Dit.test. -->
+      <!-- mvn -Dit.test=NAME verify: runs only that cluster test, whatever its tags. It has no time limit, because a campaign can take hours. -->
       <id>named-cluster-tests</id>
       <activation>
         <property>
@@ -734,7 +740,66 @@
       <properties>
         <groups />
         <excludedGroups />
+        <skipTests>true</skipTests>
+        <skipITs>false</skipITs>
+        <failIfNoTests>true</failIfNoTests>
+        <failsafe.timeout>0</failsafe.timeout>
       </properties>
+    </profile>
+    <profile>
+      <!-- mvn -Dtest=NAME test: runs only that test, whatever its tags and its module. -->
+      <id>named-tests</id>
+      <activation>
+        <property>
+          <name>test</name>
+        </property>
+      </activation>
+      <properties>
+        <groups />
+        <excludedGroups />
+        <skipTests>false</skipTests>
+        <!-- The name replaces the patterns of both sets, so the test would run twice. -->
+        <skipSimulationTests>true</skipSimulationTests>
+        <surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>build-helper-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- A name that matches nothing must fail, but Surefire sees only one module. So the last module must run a test, unless an earlier one has. -->
+                <id>require-a-match</id>
+                <goals>
+                  <goal>bsh-property</goal>
+                </goals>
+                <configuration>
+                  <properties>
+                    <property>failIfNoTests</property>
+                  </properties>
+                  <source><![CDATA[
+                    lastModule = null;
+                    hasRunTest = false;
+                    for (module : new ArrayList(session.getProjects()).toArray()) {
+                      if (module.getPackaging().equals("jar")) {
+                        lastModule = module;
+                      }
+                      reports = new File(module.getBuild().getDirectory(), "surefire-reports");
+                      for (report : reports.isDirectory() ? reports.listFiles() : new File[0]) {
+                        if (report.getName().startsWith("TEST-") && report.lastModified() > session.getStartTime().getTime()) {
+                          hasRunTest = true;
+                        }
+                      }
+                    }
+                    failIfNoTests = project.equals(lastModule) && !hasRunTest;
+                  ]]></source>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <profile>
       <!-- mvn -B -ntp -q -Psimulation -Dsimulation.first=N -Dsimulation.seeds=M verify: runs many seeds and no other tests. -->

@@ -287,28 +287,6 @@
       </build>
     </profile>
     <profile>
-      <!-- Many rounds of SnapshotCampaignIT. docs/internals/campaigns.md has the command. -->
-      <id>snapshots</id>
-      <properties>
-        <snapshots.rounds>200</snapshots.rounds>
-        <snapshots.seed />
-      </properties>
-      <build>
-        <plugins>
-          <plugin>
-            <groupId>org.apache.maven.plugins</groupId>
-            <artifactId>maven-failsafe-plugin</artifactId>
-            <configuration>
-              <systemPropertyVariables>
-                <snapshots.rounds>${snapshots.rounds}</snapshots.rounds>
-                <snapshots.seed>${snapshots.seed}</snapshots.seed>
-              </systemPropertyVariables>
-            </configuration>
-          </plugin>
-        </plugins>
-      </build>
-    </profile>
-    <profile>
       <!-- Many seeds of OperatorCampaignIT. docs/internals/campaigns.md has the command. -->
       <id>campaign</id>
       <properties>
@@ -338,36 +316,12 @@
             <groupId>org.apache.maven.plugins</groupId>
             <artifactId>maven-failsafe-plugin</artifactId>
             <configuration>
-              <!-- The campaign ends by itself. -->
-              <forkedProcessTimeoutInSeconds>0</forkedProcessTimeoutInSeconds>
               <systemPropertyVariables>
                 <campaign.minutes>${campaign.minutes}</campaign.minutes>
               </systemPropertyVariables>
               <environmentVariables>
                 <LD_PRELOAD>${campaign.library}</LD_PRELOAD>
               </environmentVariables>
-            </configuration>
-          </plugin>
-        </plugins>
-      </build>
-    </profile>
-    <profile>
-      <!-- Many seeds of ModelIT. docs/internals/campaigns.md has the command. -->
-      <id>model</id>
-      <properties>
-        <model.minutes>60</model.minutes>
-      </properties>
-      <build>
-        <plugins>
-          <plugin>
-            <groupId>org.apache.maven.plugins</groupId>
-            <artifactId>maven-failsafe-plugin</artifactId>
-            <configuration>
-              <!-- The test ends by itself. -->
-              <forkedProcessTimeoutInSeconds>0</forkedProcessTimeoutInSeconds>
-              <systemPropertyVariables>
-                <model.minutes>${model.minutes}</model.minutes>
-              </systemPropertyVariables>
             </configuration>
           </plugin>
         </plugins>

@@ -90,7 +90,7 @@
 
   <properties>
     <maven.javadoc.skip>false</maven.javadoc.skip>
-    <simulation.tests.skip>false</simulation.tests.skip>
+    <simulation.tests>**/simulation/**/*Test.java</simulation.tests>
   </properties>
 
   <build>
@@ -225,8 +225,9 @@
             <id>default-test</id>
             <configuration>
               <excludes>
-                <exclude>**/simulation/**</exclude>
+                <exclude>${simulation.tests}</exclude>
               </excludes>
+              <skipTests>${skipLibraryTests}</skipTests>
             </configuration>
           </execution>
           <execution>
@@ -241,9 +242,11 @@
               <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
               <forkCount>1</forkCount>
               <includes>
-                <include>**/simulation/*Test.java</include>
+                <include>${simulation.tests}</include>
               </includes>
-              <skip>${simulation.tests.skip}</skip>
+              <skipTests>${skipSimulationTests}</skipTests>
+              <!-- Surefire deletes this directory at the end, when another stage of .ci/run may still need the default one. -->
+              <tempDir>surefire-simulation</tempDir>
               <systemPropertyVariables>
                 <org.slf4j.simpleLogger.log.io.filereplication>error</org.slf4j.simpleLogger.log.io.filereplication>
               </systemPropertyVariables>
@@ -361,18 +364,6 @@
   </build>
 
   <profiles>
-    <profile>
-      <!-- With -Dtest=NAME, both executions of the tests would run it. -->
-      <id>chosen-tests</id>
-      <activation>
-        <property>
-          <name>test</name>
-        </property>
-      </activation>
-      <properties>
-        <simulation.tests.skip>true</simulation.tests.skip>
-      </properties>
-    </profile>
     <profile>
       <!-- mvn -B -ntp -q -Psimulation -Dsimulation.first=N -Dsimulation.seeds=M verify -->
       <id>simulation</id>

@@ -50,6 +50,7 @@
                    leave all other code to the C1 compiler. Without -DisplayVMOutput, Java reports them on standard output.
                    C1's code need not collect profiles then. -->
               <argLine>@{coverage.argLine} ${test.memory} -XX:-C1ProfileCalls -XX:-C1ProfileVirtualCalls -XX:-C1ProfileInlinedCalls -XX:-C1ProfileBranches -XX:-C1ProfileCheckcasts -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</argLine>
+              <skipTests>${skipLibraryTests}</skipTests>
             </configuration>
           </execution>
         </executions>

@@ -22,7 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         jdk: [17, 21, 25]
-        stage: [demo, test, slow, examples, root]
+        stage: [checks, demo, test, simulation, examples, library, integration, root]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -43,8 +43,25 @@ class BuildTest {
         String script = Documents.read(".ci/run");
         List<String> stages = find("(?m)^stage_(\\w+)\\(", script);
 
-        assertThat(find("run_if_selected (\\w+)", script)).isEqualTo(stages);
+        assertThat(find("(?m)^ *run(?:_beside)? (\\w+)$", script)).isEqualTo(stages);
         assertThat(Documents.read(".github/workflows/ci.yml")).contains("stage: " + stages);
+    }
+
+    @Test
+    void eachSetOfSlowTestsRunsInExactlyOneStage() throws IOException {
+        List<String> commands = find("(?m)^ *mvn (.*-Pslow,prebuilt.*)", Documents.read(".ci/run"));
+
+        assertThat(find("<(skip\\w+Tests)>", Documents.read("pom.xml")))
+                .isNotEmpty()
+                .allSatisfy(skip -> assertThat(commands)
+                        .filteredOn(command -> !command.contains("-D" + skip))
+                        .hasSize(1));
+        assertThat(commands)
+                .as("the stage for all other modules")
+                .filteredOn(command -> !command.contains("-pl"))
+                .singleElement()
+                .asString()
+                .endsWith(" verify");
     }
 
     /** Returns the string literals that look like the name of a property. */

@@ -37,16 +37,14 @@ class ReadmeTest {
     private static final Pattern NAMED_TEST = Pattern.compile("`(\\w+(?:Test|IT))(?:\\.(\\w+))?`");
 
     @Test
-    void ciRunsTheDemoTheTestsAndTheSlowSuites() throws Exception {
+    void ciRunsTheDemoAndTheTests() throws Exception {
         List<String> blocks = Documents.blocks(Documents.root().resolve("README.md"), "sh").stream()
                 .map(Documents.Block::text)
                 .toList();
 
         assertThat(blocks.get(0)).isEqualTo("mvn -B -ntp -q -Pdemo verify\n");
         assertThat(blocks.get(1)).isEqualTo("mvn -B -ntp verify\n");
-        assertThat(Documents.read(".ci/run"))
-                .as("the commands in .ci/run")
-                .contains(blocks.get(0), blocks.get(1), "mvn -B -ntp -Pslow,prebuilt verify\n");
+        assertThat(Documents.read(".ci/run")).as("the commands in .ci/run").contains(blocks.get(0), blocks.get(1));
     }
 
     @Test
@@ -274,7 +272,7 @@ class ReadmeTest {
             case "-P" -> poms.contains("<id>" + name + "</id>");
             case "-pl " -> poms.contains("<artifactId>" + name + "</artifactId>");
             case "-Dbenchmark=" -> Documents.read(BENCHMARKS).contains("case \"" + name + "\" ->");
-            default -> name.equals("None") || !source(name).isEmpty();
+            default -> !source(name).isEmpty();
         };
     }
 

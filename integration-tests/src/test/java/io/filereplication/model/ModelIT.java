@@ -92,10 +92,10 @@ class ModelIT {
                         + shrunk.steps().stream()
                                 .map(number -> "  " + number + ". " + plan.get(number) + "\n")
                                 .collect(Collectors.joining())
-                        + shrunk.cause().getMessage() + "\nRepeat them with:\n  mvn -B -ntp -q -Pmodel -Dmodel.first="
-                        + seed + " -Dmodel.steps="
+                        + shrunk.cause().getMessage() + "\nRepeat them with:\n  mvn -B -ntp -q -Dmodel.minutes=1"
+                        + " -Dmodel.first=" + seed + " -Dmodel.steps="
                         + shrunk.steps().stream().map(String::valueOf).collect(Collectors.joining(","))
-                        + " -Dtest=None -Dit.test=ModelIT -Dsurefire.failIfNoSpecifiedTests=false verify",
+                        + " -Dit.test=ModelIT verify",
                 shrunk.cause());
     }
 

@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  */
 @Tag("slow")
 class SnapshotCampaignIT {
-    /** The profile {@code snapshots} sets this property, and so selects the long form of the tests. */
+    /** This property also selects the long form of the tests. */
     static final String ROUNDS_PROPERTY = "snapshots.rounds";
 
     private static final boolean IS_LONG = System.getProperty(ROUNDS_PROPERTY) != null;
