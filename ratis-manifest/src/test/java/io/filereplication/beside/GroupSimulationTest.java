@@ -69,13 +69,13 @@ class GroupSimulationTest {
 
     @Test
     void theRulesHoldInTheSeedsOfEachBuild() {
-        run(1, 100);
+        run(1, 10);
     }
 
     @Test
     @Tag("slow")
     void theRulesHoldInManySeeds() {
-        run(Long.getLong("beside.first", 101), Integer.getInteger("beside.seeds", 1_000));
+        run(Long.getLong("beside.first", 11), Integer.getInteger("beside.seeds", 1_100));
     }
 
     /** A member without a log returns first, while a former member still offers the history of an earlier group. */
@@ -94,6 +94,7 @@ class GroupSimulationTest {
 
     @ParameterizedTest
     @EnumSource(Bug.class)
+    @Tag("slow")
     void theSearchFindsAPlantedBug(Bug bug) {
         assertThat(LongStream.range(bug.seed, bug.seed + MAX_SEEDS_FOR_A_BUG)
                         .mapToObj(seed -> violationIn(seed, bug.rules, bug != Bug.NO_WAIT_AT_CLOSE))

@@ -11,10 +11,12 @@ import java.util.concurrent.CompletableFuture;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.util.InsecureTrustManagerFactory;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Clients that close their side of the connection, and still read. */
+@Tag("slow")
 class HalfCloseTest extends WithEndpoint {
     private static final Path TLS = Path.of("src", "test", "resources", "tls");
     /** Longer than a client of these tests waits, so that no timeout closes a connection. */
