@@ -745,6 +745,35 @@
         <failIfNoTests>true</failIfNoTests>
         <failsafe.timeout>0</failsafe.timeout>
       </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-clean-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- If the name matches no method, Failsafe would report the result of the previous run. -->
+                <id>previous-result</id>
+                <phase>pre-integration-test</phase>
+                <goals>
+                  <goal>clean</goal>
+                </goals>
+                <configuration>
+                  <excludeDefaultDirectories>true</excludeDefaultDirectories>
+                  <filesets>
+                    <fileset>
+                      <directory>${project.build.directory}/failsafe-reports</directory>
+                      <includes>
+                        <include>failsafe-summary.xml</include>
+                      </includes>
+                    </fileset>
+                  </filesets>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <profile>
       <!-- mvn -Dtest=NAME test: runs only that test, whatever its tags and its module. -->
