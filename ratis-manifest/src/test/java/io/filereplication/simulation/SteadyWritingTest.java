@@ -53,7 +53,7 @@ final class SteadyWritingTest {
 
     @Test
     void eightWritersFillMostOfADistantLink() {
-        Outcome outcome = SteadyWriting.run(1, new Load(3, 1024, 8, Duration.ofMillis(100)), 120, true, null);
+        Outcome outcome = SteadyWriting.run(1, new Load(3, 1024, 8, Duration.ofMillis(100)), 80, true, null);
 
         assertThat(outcome.copies()).isBetween(1.0, 1.15);
         assertThat(outcome.linkShare()).isGreaterThan(0.75);

@@ -223,7 +223,7 @@ public final class Chain {
             return SHORT_GRACE;
         }
         Duration grace =
-                Duration.ofNanos(record.grace.nanos(ticker.nanoTime()) + Math.max(0, record.sentNanos() - begunNanos));
+                Duration.ofNanos(record.grace.nanos(ticker.nanoTime()) + Math.max(0, record.sentNanos - begunNanos));
         return grace.compareTo(MAX_GRACE) < 0 ? grace : MAX_GRACE;
     }
 

@@ -129,7 +129,6 @@ final class HoldRouter {
     private final class HoldRoute implements Route.Relayed {
         private final NodeId originId;
         private final PeerRecord origin;
-        private final Schedule schedule;
         private final @Nullable NodeId relay;
         private final int hops;
         private final long bytes;
@@ -144,16 +143,15 @@ final class HoldRouter {
             List<NodeId> relays = chain.relays(files.get(0));
             originId = files.get(0).originNodeId();
             origin = health.of(originId);
-            schedule = origin.holds;
             hops = relays.size() + 1;
-            relay = hops > 1 && schedule.chooseRelay(origin, health.of(relays.get(0)), hops) ? relays.get(0) : null;
+            relay = hops > 1 && origin.holds.chooseRelay(origin, health.of(relays.get(0)), hops) ? relays.get(0) : null;
             bytes = files.stream().mapToLong(FileEntry::sizeBytes).sum();
 
             long expected = (long) (hops * bytes * origin.nanosPerByte() / 2);
             long distance = (hops + SLOW_START_ROUND_TRIPS) * origin.roundTripNanos();
             long timeout = Math.min(4 * expected, expected + MAX_DELAY_NANOS);
             // The estimate may come from a single disturbed fetch, so only relayed fetches can justify a long wait.
-            long maxTimeout = Math.max(SLOW_FETCH_NANOS, 2 * schedule.lastRelayedNanos);
+            long maxTimeout = Math.max(SLOW_FETCH_NANOS, 2 * origin.holds.lastRelayedNanos);
             lateNanos = 2 * expected + distance;
             overdueNanos = Math.max(MIN_TIMEOUT_NANOS, Math.min(timeout, maxTimeout) + distance);
         }
@@ -228,7 +226,7 @@ final class HoldRouter {
                 } else if (elapsedNanos > lateNanos) {
                     health.of(relay).onLate();
                 } else {
-                    schedule.lastRelayedNanos = elapsedNanos;
+                    origin.holds.lastRelayedNanos = elapsedNanos;
                     health.of(relay).onInTime();
                     // A direct fetch should take as long as two hops, so an estimate above three hops is outdated.
                     origin.setNanosPerByte(estimate - Math.max(0, estimate - 3 * nanosPerByte / hops) / 4);
@@ -243,9 +241,9 @@ final class HoldRouter {
             hashNanosPerByte = Math.min(hashNanosPerByte, hashTimer.getAsDouble());
             double fastNanosPerByte = FAST_FETCH_HASHES * hashNanosPerByte;
             if (nanosPerByte < fastNanosPerByte) {
-                schedule.fastFetchesLeft = DIRECT_AFTER_FAST_FETCH;
-            } else if (schedule.fastFetchesLeft > 0 && nanosPerByte > BURST_SLOWDOWN * fastNanosPerByte) {
-                schedule.fastFetchesLeft = 0;
+                origin.holds.fastFetchesLeft = DIRECT_AFTER_FAST_FETCH;
+            } else if (origin.holds.fastFetchesLeft > 0 && nanosPerByte > BURST_SLOWDOWN * fastNanosPerByte) {
+                origin.holds.fastFetchesLeft = 0;
                 origin.setNanosPerByte(nanosPerByte);
             }
         }

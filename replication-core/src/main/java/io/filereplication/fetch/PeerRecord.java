@@ -29,7 +29,9 @@ final class PeerRecord {
     private long roundTrip;
     private long roundTripExpiry;
     private long nextProbe;
-    private long sentNanos;
+    /** The time of the last {@link #onRelayedBytes}. */
+    volatile long sentNanos;
+
     private double nanosPerByte;
 
     private int penalty;
@@ -90,10 +92,6 @@ final class PeerRecord {
         long now = ticker.nanoTime();
         grace.waited(Math.min(now - begunNanos, now - sentNanos), now);
         sentNanos = now;
-    }
-
-    synchronized long sentNanos() {
-        return sentNanos;
     }
 
     /** The rate at which the peer sends its own new files, without the round trip; 0 before the first fetch. */

@@ -328,11 +328,9 @@ final class PeerSessions {
         ClientHandshake handshake = new ClientHandshake(credentials, server, random);
         PeerTransport.Response response =
                 transport.send(server, Lane.SMALL, handshake.hello(), config.connectTimeout());
+        long now = waiting.nanoTime();
         return new Hello(
-                handshake,
-                response,
-                waiting.nanoTime(),
-                waiting.nanoTime() + config.acknowledgementTimeout().toNanos());
+                handshake, response, now, now + config.acknowledgementTimeout().toNanos());
     }
 
     /** Returns null if the response has not arrived within {@code timeout}. */

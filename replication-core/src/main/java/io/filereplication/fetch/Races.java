@@ -177,7 +177,7 @@ final class Races {
             this.workers = workers;
             this.standing = health.of(source).standing;
             this.earlierPause = health.of(source).pausedUntil();
-            if (!chain.isFuture(health.of(source).sentNanos() + MAX_GAP)) {
+            if (!chain.isFuture(health.of(source).sentNanos + MAX_GAP)) {
                 standing.reviewed(ticker.nanoTime());
             }
             this.bytesAtReview = standing.reviewedBytes;

@@ -18,8 +18,6 @@ public final class Stripes {
     private static final long CHUNK = PrefixDigests.CHUNK_BYTES;
     private static final int MAX_PEERS = 64;
     private static final int SPARE_CHUNKS = 8;
-    /** A file with at most this many missing bytes is not striped, because one request fetches them. */
-    private static final long MIN_BYTES = RangePlan.MAX_REQUEST_BYTES;
     /**
      * A late range is reassigned when an idle peer could have sent it this many times, but not before
      * {@link #MIN_OVERDUE}.
@@ -62,11 +60,11 @@ public final class Stripes {
 
     /**
      * Returns the stripes for a fetch of {@code missingBytes} from {@code first}, or null if other peers would not
-     * help.
+     * help, for example because one request fetches the bytes.
      */
     public static @Nullable Stripes of(NodeId first, List<NodeId> others, long missingBytes) {
         boolean hasOthers = others.stream().anyMatch(peer -> !peer.equals(first));
-        return hasOthers && missingBytes > MIN_BYTES ? new Stripes(first, others) : null;
+        return hasOthers && missingBytes > RangePlan.MAX_REQUEST_BYTES ? new Stripes(first, others) : null;
     }
 
     /** The peer that sent the latest chunk, good or bad. */

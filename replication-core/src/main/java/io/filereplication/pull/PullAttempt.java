@@ -49,11 +49,10 @@ final class PullAttempt {
     private static final Backoff RELAY_POLL = new Backoff(Duration.ofMillis(2), Duration.ofMillis(50));
 
     private final PullParts parts;
-    private final Fetcher fetcher;
     private final Route route;
     private final Job.Item item;
     private final FileEntry entry;
-    /** The peers to try, in order. */
+    /** The peers to try, in order. Those that have sent corrupt bytes of this version come last. */
     private List<NodeId> peers;
     /** The failure of each peer that was tried. */
     private final Map<NodeId, FetchException.Kind> peerFailures = new LinkedHashMap<>();
@@ -80,22 +79,19 @@ final class PullAttempt {
 
     PullAttempt(PullParts parts, Job.Item item, Route route) {
         this.parts = parts;
-        this.fetcher = parts.peers().fetcher();
         this.route = route;
         this.item = item;
         this.entry = item.entry();
         this.sentBadBytes = new HashSet<>(item.findings().sentBadBytes());
         this.withoutFile = new HashSet<>(item.findings().withoutFile());
         this.fromPeer = item.findings().fromPeer();
-        this.peers = withCorruptSendersLast(route.peers());
+        this.peers = choosePeers();
     }
 
-    private List<NodeId> withCorruptSendersLast(List<NodeId> candidates) {
-        return sentBadBytes.isEmpty()
-                ? candidates
-                : candidates.stream()
-                        .sorted(Comparator.comparing(sentBadBytes::contains))
-                        .toList();
+    private List<NodeId> choosePeers() {
+        return route.peers().stream()
+                .sorted(Comparator.comparing(sentBadBytes::contains))
+                .toList();
     }
 
     // Step 1: check this node's disk.
@@ -146,7 +142,7 @@ final class PullAttempt {
     private void passOver(Set<NodeId> relays) {
         if (route instanceof Route.Relayed relayed) {
             relayed.passOver(relays);
-            peers = withCorruptSendersLast(route.peers());
+            peers = choosePeers();
         }
     }
 
@@ -368,7 +364,7 @@ final class PullAttempt {
         if (hasBetterSource && (hasNotBegun || kind == FetchException.Kind.CANCELLED)) {
             parts.counters().add(PullNumber.REROUTED);
             relayed.reroute();
-            peers = withCorruptSendersLast(route.peers());
+            peers = choosePeers();
             peerIndex = 0;
             return true;
         }
@@ -411,7 +407,7 @@ final class PullAttempt {
             sentBadBytes.retainAll(Set.of(peer));
         }
         end(Verdict.FAILED, peer + " sent corrupt bytes");
-        fetcher.reportMismatch(peer, entry);
+        parts.peers().fetcher().reportMismatch(peer, entry);
     }
 
     // Step 3: decide the result of the attempt.
