@@ -181,7 +181,7 @@ final class FileSender {
             counters.sent(peer, length);
             at += length;
         }
-        counters.file(peer, wanted);
+        counters.file(peer);
         return null;
     }
 
@@ -210,7 +210,7 @@ final class FileSender {
             counters.sent(peer, length);
             at += length;
         }
-        counters.file(peer, wanted);
+        counters.file(peer);
         return null;
     }
 

@@ -3,7 +3,6 @@ package io.filereplication.serve;
 import io.filereplication.NodeId;
 import io.filereplication.wire.ProofFailure;
 import io.filereplication.wire.RefusalCode;
-import io.filereplication.wire.WantedRange;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -73,13 +72,6 @@ final class ServeCounters {
 
     long sentBytes(NodeId member) {
         return of(member).bytes.sum();
-    }
-
-    /** A probe for zero bytes of a file does not count. */
-    void file(NodeId member, WantedRange sent) {
-        if (sent.length() > 0 || sent.sizeBytes() == 0) {
-            file(member);
-        }
     }
 
     void file(NodeId member) {

@@ -92,7 +92,8 @@ class OriginFirstResolverTest {
             health.failed(NodeId.of("m" + i));
             health.sentBadBytes(ORIGIN, FilePath.of("p" + i));
         }
-        assertThat(health.condition(NodeId.of("m4999"))).isEqualTo(PeerHealth.Condition.WELL);
+        assertThat(health.condition(NodeId.of("m0"))).isEqualTo(PeerHealth.Condition.WELL);
+        assertThat(health.condition(NodeId.of("m4999"))).isEqualTo(PeerHealth.Condition.UNREACHABLE);
         assertThat(health.hasBadCopy(ORIGIN, FilePath.of("p0"))).isFalse();
         assertThat(health.hasBadCopy(ORIGIN, FilePath.of("p4999"))).isTrue();
     }
