@@ -79,6 +79,21 @@ final class SlowLinksTest {
         assertThat(group.mostReceivedCopies()).isBetween(1.0, MAX_COPIES);
     }
 
+    /** The put needs only the fast voter, so its log entry overtakes the hold request to the slow one. */
+    @ParameterizedTest
+    @CsvSource({"4000, 128", "256, 8"})
+    void aVoterThatIsSlowerThanTheQuorumReceivesSmallFilesOnce(int kbit, int kib) {
+        Group group = new Group(3, 3, 100_000, 10);
+        group.run(() -> {
+            group.links.limit(group.node(3).id(), kbit * 1_000L / 8);
+            for (int i = 0; i < 18; i++) {
+                group.put(1, 1, kib);
+            }
+        });
+
+        assertThat(group.mostReceivedCopies()).isBetween(1.0, MAX_COPIES);
+    }
+
     @Test
     void aLinkThatBecomesSlowCostsOneInlineCopyAndMakesNoPeerUnreachable() {
         Group group = new Group(3, 3, 100_000, 20);

@@ -98,7 +98,13 @@ final class InlineFiles implements WriteQuorum.Peers {
             List<FileToHold> request = files.stream()
                     .map(file -> hasBandwidth && isCandidate.test(file) ? withBytes(member, file) : file)
                     .toList();
-            return peers.hold(member, request);
+            List<HoldAnswer> responses = peers.hold(member, request);
+            for (int i = 0; i < request.size(); i++) {
+                if (request.get(i).inline() != null && responses.get(i).state() != HoldAnswer.State.HELD) {
+                    windows.onWasted(member, request.get(i).sizeBytes());
+                }
+            }
+            return responses;
         } finally {
             windows.release(member, bytes);
         }

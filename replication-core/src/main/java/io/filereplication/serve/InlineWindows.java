@@ -17,6 +17,9 @@ final class InlineWindows {
     /** Twice the bytes of a request that took at most this long still arrive within the shortest silence limit. */
     private static final Duration QUICK = Duration.ofSeconds(1);
 
+    /** Keeps the wasted bytes at about a tenth of a peer's traffic, even if the peer never uses inline bytes. */
+    private static final int FETCHED_PER_WASTED_BYTE = 8;
+
     private static final int MAX_PEERS = 1_024;
 
     private final Map<NodeId, Window> windows = new HashMap<>();
@@ -24,11 +27,16 @@ final class InlineWindows {
     private static final class Window {
         long sizeBytes = Protocol.INLINE_BYTES_OF_ANY_LINK;
         long inFlightBytes;
+        long bytesToSkip;
     }
 
     /** Returns true if the bytes fit into the window. The caller must then {@link #release} them. */
     synchronized boolean tryAcquire(NodeId peer, int bytes) {
         Window window = of(peer);
+        if (window.bytesToSkip > 0) {
+            window.bytesToSkip = Math.max(0, window.bytesToSkip - bytes);
+            return false;
+        }
         boolean fits = window.inFlightBytes + bytes <= window.sizeBytes;
         if (fits) {
             window.inFlightBytes += bytes;
@@ -50,6 +58,14 @@ final class InlineWindows {
     /** Closes the window until the peer holds a file again. It may be down, paused or full, or have a filter. */
     synchronized void onNotHeld(NodeId peer) {
         of(peer).sizeBytes = 0;
+    }
+
+    /**
+     * Lets the peer fetch its next files, because it may have dropped these inline bytes. A voter that is slower than
+     * the quorum does so regularly: the log entry overtakes the request, and starts a fetch of the same file.
+     */
+    synchronized void onWasted(NodeId peer, long bytes) {
+        of(peer).bytesToSkip += FETCHED_PER_WASTED_BYTE * bytes;
     }
 
     private Window of(NodeId peer) {

@@ -96,7 +96,14 @@ class InlineFilesTest extends FetchFixture {
     void aMemberThatDoesNotHoldFilesGetsNoBytesUntilItDoes() throws Exception {
         busyResponses = 2;
 
-        assertThat(List.of(put(1, KIB), put(1, KIB), put(1, KIB), put(1, KIB))).containsExactly(1L, 0L, 0L, 1L);
+        assertThat(List.of(put(1, KIB), put(8, KIB), put(1, KIB), put(1, KIB))).containsExactly(1L, 0L, 0L, 1L);
+    }
+
+    @Test
+    void aMemberFetchesEightTimesTheInlineBytesThatItHasNotHeld() throws Exception {
+        busyResponses = 1;
+
+        assertThat(List.of(put(1, KIB), put(7, KIB), put(1, KIB), put(1, KIB))).containsExactly(1L, 0L, 0L, 1L);
     }
 
     @Test
