@@ -356,10 +356,13 @@ public final class WriteQuorum {
         long allReceivedBytes;
         /** The time when the member last held a file of this node, or reported new bytes of one. */
         long receivedNanos;
+        /** The time of the last busy response without progress, which is how a member reports a failed fetch. */
+        long failedNanos;
 
         Member(NodeId id, long now) {
             this.id = id;
             this.receivedNanos = now;
+            this.failedNanos = now - SLOW.toNanos();
             this.progressNanos = now;
         }
     }
@@ -707,12 +710,7 @@ public final class WriteQuorum {
         try {
             if (!requests.isEmpty()) {
                 List<HoldAnswer> responses = peers.hold(
-                        member.id,
-                        requests.stream().map(HoldRequest::file).toList(),
-                        requests.stream()
-                                .filter(HoldRequest::mayCarryBytes)
-                                .map(HoldRequest::file)
-                                .collect(Collectors.toSet()));
+                        member.id, requests.stream().map(HoldRequest::file).toList(), filesToCarry(member, requests));
                 keepsUp = isFull(requests);
                 for (int i = 0; i < requests.size(); i++) {
                     keepsUp &= responses.get(i).state() == HoldAnswer.State.HELD
@@ -750,6 +748,20 @@ public final class WriteQuorum {
             }
             answered.forEach(batch -> batch.answered.complete(null));
         }
+    }
+
+    /**
+     * A member that seems unable to fetch from this node gets no inline files. They would count as its progress, and so
+     * keep the puts of larger files waiting forever.
+     */
+    private synchronized Set<FileToHold> filesToCarry(Member member, List<HoldRequest> requests) {
+        if (blocked.containsKey(member.id) || isWithin(SLOW, member.failedNanos)) {
+            return Set.of();
+        }
+        return requests.stream()
+                .filter(HoldRequest::mayCarryBytes)
+                .map(HoldRequest::file)
+                .collect(Collectors.toSet());
     }
 
     private static boolean isFull(List<HoldRequest> message) {
@@ -831,6 +843,9 @@ public final class WriteQuorum {
                             "it has " + response.receivedBytes() + " of " + wanted.file.sizeBytes() + " bytes");
                 }
                 case BUSY -> {
+                    if (response.receivedBytes() == 0) {
+                        request.member.failedNanos = scheduler.nanoTime();
+                    }
                     if (response.receivedBytes() > 0 && response.receivedBytes() != request.member.allReceivedBytes) {
                         request.member.allReceivedBytes = response.receivedBytes();
                         request.member.progressNanos = scheduler.nanoTime();

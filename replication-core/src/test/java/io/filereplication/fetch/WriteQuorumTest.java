@@ -53,7 +53,7 @@ class WriteQuorumTest {
             SELF,
             new Group(),
             manifest,
-            this::respond,
+            new Members(),
             new PeerHealth(time),
             time,
             TIMEOUT,
@@ -71,6 +71,22 @@ class WriteQuorumTest {
         @Override
         public Set<NodeId> voters() {
             return voters;
+        }
+    }
+
+    /** Holds the files of a request that carries all of them, and otherwise gives the scripted response. */
+    private final class Members implements WriteQuorum.Peers {
+        @Override
+        public List<HoldAnswer> hold(NodeId member, List<FileToHold> files) throws FetchException {
+            return respond(member, files);
+        }
+
+        @Override
+        public List<HoldAnswer> hold(NodeId member, List<FileToHold> files, Set<FileToHold> unsent)
+                throws FetchException {
+            return unsent.containsAll(files)
+                    ? Collections.nCopies(files.size(), HoldAnswer.held(manifest.round(), 10))
+                    : respond(member, files);
         }
     }
 
@@ -254,6 +270,39 @@ class WriteQuorumTest {
 
         assertThat(held).failsWithin(Duration.ZERO).withThrowableThat().withMessageContaining("b: b is firewalled");
         assertThat(quorum.check(blocked)).isEmpty();
+    }
+
+    @Test
+    void inlinePutsDoNotKeepAPutWaitingBehindABlockedDataPort() {
+        voters.remove(C);
+        responses.put(B, () -> HoldAnswer.fetching(0));
+        CompletableFuture<Long> held = put(MIB);
+
+        putTinyFilesFor(Duration.ofSeconds(12), Map.of(B, "b is firewalled"));
+
+        assertThat(held).failsWithin(Duration.ZERO).withThrowableThat().withMessageContaining("b: b is firewalled");
+    }
+
+    /** A listener does not learn that its data port is blocked. */
+    @Test
+    void inlinePutsDoNotKeepAPutWaitingWhoseFetchesFail() {
+        voters.remove(C);
+        responses.put(B, () -> HoldAnswer.BUSY);
+        CompletableFuture<Long> held = put(MIB);
+
+        putTinyFilesFor(TIMEOUT.multipliedBy(2), Map.of());
+
+        assertThat(held).isCompletedExceptionally();
+    }
+
+    private void putTinyFilesFor(Duration duration, Map<NodeId, String> blocked) {
+        for (int second = 0; second < duration.toSeconds(); second++) {
+            var unusedProblem = quorum.check(blocked);
+            Need tiny = new Need(0, false);
+            tiny.addNew(file(10));
+            var unused = quorum.hold(List.of(tiny));
+            time.advance(Duration.ofSeconds(1));
+        }
     }
 
     /**
