@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
+import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
@@ -181,6 +182,36 @@ class ProgressIT {
         commitLargeEntry(leader, 3_500).get(TestCluster.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
 
         assertThat(status(leader).term()).isEqualTo(term);
+    }
+
+    @Test
+    void aListenersForgottenConnectionForHeartbeatsIsReplaced() throws Exception {
+        start(peer -> peer);
+        Member listener = cluster.add(Member::new);
+        FaultyProxy firewall = closer.add(new FaultyProxy(listener.peer().getAddress(), false));
+        RaftPeer listed = RaftPeer.newBuilder(listener.peer())
+                .setAddress(firewall.address())
+                .setStartupRole(RaftPeerRole.LISTENER)
+                .build();
+        listener.start(RaftGroup.valueOf(cluster.id(), cluster.peer(1), cluster.peer(2), cluster.peer(3), listed));
+        cluster.leader().node().group().changeMembers().add(listed, TestCluster.TIMEOUT);
+        cluster.awaitCaughtUp(4);
+
+        // In an idle group, only heartbeats carry the members' addresses.
+        firewall.forget(firewall.address());
+        cluster.await("a connection stalls", () -> firewall.touched() > 0);
+        long stalledNanos = System.nanoTime();
+
+        // The second allows for a heartbeat that had just passed the proxy.
+        cluster.await(
+                "a later heartbeat arrives",
+                () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - stalledNanos) - 1_000
+                        > listener.division(cluster.id())
+                                .getInfo()
+                                .getRoleInfoProto()
+                                .getFollowerInfo()
+                                .getLeaderInfo()
+                                .getLastRpcElapsedTimeMs());
     }
 
     @Test

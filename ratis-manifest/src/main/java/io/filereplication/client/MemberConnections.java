@@ -1,6 +1,8 @@
 package io.filereplication.client;
 
 import io.filereplication.log.Closer;
+import io.filereplication.log.Reasons;
+import io.filereplication.status.MemberRequests;
 import io.filereplication.time.Backoff;
 import io.filereplication.time.Ticker;
 import io.filereplication.time.Timeouts;
@@ -14,6 +16,7 @@ import java.net.SocketAddress;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
@@ -32,6 +35,7 @@ import org.apache.ratis.grpc.GrpcUtil;
 import org.apache.ratis.proto.RaftProtos.RaftClientReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftClientRequestProto;
 import org.apache.ratis.proto.grpc.RaftClientProtocolServiceGrpc;
+import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
@@ -39,6 +43,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.CallOptions;
 import org.apache.ratis.thirdparty.io.grpc.ClientCall;
 import org.apache.ratis.thirdparty.io.grpc.ConnectivityState;
@@ -62,7 +67,8 @@ import org.jspecify.annotations.Nullable;
  * connection may finish.
  *
  * <p>Large requests get more time, and a further connection for each type of request. On a link that is slow or drops
- * large packets, they would otherwise hold up the small ones, and the server would look unreachable.
+ * large packets, they would otherwise hold up the small ones, and the server would look unreachable. For a minute after
+ * a timeout, smaller proposals and status requests also use such a <em>lane</em>.
  *
  * <p>A connection on which another server replies, or whose name has moved to another address, is replaced too. The
  * caller still gets the reply, because a joining node may know a member by a former id.
@@ -108,6 +114,9 @@ public final class MemberConnections implements AutoCloseable {
     /** By id, address and lane. */
     private final Map<String, Connection> connections = new ConcurrentHashMap<>();
 
+    /** The last timeout of a proposal or a status request, by the key of its own lane. */
+    private final Map<String, Long> timedOutNanos = new ConcurrentHashMap<>();
+
     private volatile boolean isClosed;
 
     /** The tasks of {@code worker} may block for seconds. */
@@ -134,8 +143,27 @@ public final class MemberConnections implements AutoCloseable {
 
     /** Sends the request once. Does not wait for the peer. */
     CompletableFuture<RaftClientReply> send(RaftPeer peer, RaftClientRequest request) {
-        boolean isLarge = request.getMessage() != null && request.getMessage().size() >= LARGE_REQUEST_BYTES;
-        String lane = isLarge ? "/" + request.getType().getTypeCase() : COMMON_LANE;
+        ByteString content =
+                Objects.requireNonNullElse(request.getMessage(), Message.EMPTY).getContent();
+        boolean isStatus = MemberRequests.isNodeStatus(content);
+        String ownLane = "/" + (isStatus ? "status" : request.getType().getTypeCase());
+        if (content.size() >= LARGE_REQUEST_BYTES) {
+            return send(peer, ownLane, request);
+        }
+        if (request.isReadOnly() && !isStatus) {
+            return send(peer, COMMON_LANE, request);
+        }
+        // The request or its reply may exceed a packet.
+        String key = key(peer, Service.CLIENT) + ownLane;
+        return send(peer, timedOutNanos.containsKey(key) ? ownLane : COMMON_LANE, request)
+                .whenComplete((reply, failure) -> {
+                    if (failure != null && Reasons.unwrap(failure) instanceof TimeoutIOException) {
+                        timedOutNanos.put(key, time.nanoTime());
+                    }
+                });
+    }
+
+    private CompletableFuture<RaftClientReply> send(RaftPeer peer, String lane, RaftClientRequest request) {
         return sendTo(peer, Service.CLIENT, lane, connection -> connection.send(request));
     }
 
@@ -193,6 +221,7 @@ public final class MemberConnections implements AutoCloseable {
 
     /** Closes the connections that no group uses any more. Call this regularly. */
     public void closeUnused() {
+        timedOutNanos.values().removeIf(nanos -> time.nanoTime() - nanos >= MAX_UNUSED.toNanos());
         connections.forEach((key, each) -> {
             if ((isClosed || time.nanoTime() - each.usedNanos >= MAX_UNUSED.toNanos())
                     && connections.remove(key, each)) {

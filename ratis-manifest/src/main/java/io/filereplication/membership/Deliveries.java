@@ -73,11 +73,15 @@ public final class Deliveries {
     public void update(Map<NodeId, Long> waiting, Set<NodeId> heard, boolean isLinkFull) {
         List<Runnable> requests = new ArrayList<>();
         synchronized (this) {
-            deliveries
-                    .entrySet()
-                    .removeIf(each -> each.getValue().silentRounds >= MAX_SILENT_ROUNDS
-                            || (!each.getValue().isBlocked && !waiting.containsKey(each.getKey())));
-            waiting.keySet().forEach(member -> deliveries.computeIfAbsent(member, first -> new Delivery()));
+            deliveries.values().removeIf(delivery -> delivery.silentRounds >= MAX_SILENT_ROUNDS);
+            Set<NodeId> watched = new HashSet<>(blocked());
+            if (!watched.isEmpty()) {
+                // The fault may be in this node's own link, although the others have had only small entries so far.
+                watched.addAll(heard);
+            }
+            watched.addAll(waiting.keySet());
+            deliveries.keySet().retainAll(watched);
+            watched.forEach(member -> deliveries.computeIfAbsent(member, first -> new Delivery()));
             deliveries.forEach((member, delivery) -> {
                 if (!heard.contains(member)) {
                     delivery.silentRounds++;

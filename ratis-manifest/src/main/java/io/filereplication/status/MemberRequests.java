@@ -40,6 +40,8 @@ public record MemberRequests(
     /** Each group parses a poll again. A real one has little more than a node's id. */
     private static final int MAX_POLL_BYTES = 1024;
 
+    private static final ByteString NODE_STATUS = StatusMessages.request(null);
+
     /** Creates handlers that ignore a {@link RemovalNotice}, and report no arrivals. */
     public MemberRequests(
             LocalStatus status,
@@ -55,6 +57,11 @@ public record MemberRequests(
     public static boolean isPoll(ByteString request) {
         StatusRequestProto parsed = request.size() > MAX_POLL_BYTES ? null : StatusMessages.parseRequest(request);
         return parsed != null && (parsed.hasReach() || parsed.hasLogFor());
+    }
+
+    /** Returns true for the request of a node's status, whose reply has several kilobytes. */
+    public static boolean isNodeStatus(ByteString request) {
+        return request.equals(NODE_STATUS);
     }
 
     /**

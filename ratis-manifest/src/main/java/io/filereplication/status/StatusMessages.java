@@ -51,7 +51,7 @@ public final class StatusMessages {
      * Encodes a request for the status of the node's copy of {@code path}, or of the node itself if {@code path} is
      * null.
      */
-    static ByteString request(@Nullable FilePath path) {
+    public static ByteString request(@Nullable FilePath path) {
         StatusRequestProto.Builder request = newRequest();
         if (path == null) {
             request.setNode(true);

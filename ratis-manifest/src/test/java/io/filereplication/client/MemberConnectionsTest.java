@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.filereplication.log.Closer;
+import io.filereplication.status.StatusMessages;
 import io.filereplication.testing.FreePorts;
 import java.io.IOException;
 import java.net.ConnectException;
@@ -247,6 +248,30 @@ class MemberConnectionsTest {
 
             awaitNewConnection(silent, second, connections);
         }
+    }
+
+    @Test
+    void statusRequestsLeaveTheCommonConnectionAfterATimeout() throws Exception {
+        ServerSocket silent = listen();
+        MemberConnections connections = connections(1);
+        silent.setSoTimeout(50);
+        awaitNewConnection(silent, 0, connections);
+        RaftClientRequest status = RaftClientRequest.newBuilder()
+                .setClientId(ClientId.randomId())
+                .setServerId(peer.getId())
+                .setGroupId(GROUP)
+                .setMessage(Message.valueOf(StatusMessages.request(null)))
+                .setType(RaftClientRequest.staleReadRequestType(-1))
+                .build();
+
+        // The clock stands still, so the common connection is not replaced.
+        await().atMost(Duration.ofMillis(LONG_MILLIS))
+                .ignoreException(SocketTimeoutException.class)
+                .until(() -> {
+                    assertThatThrownBy(connections.send(peer, status)::get)
+                            .hasRootCauseInstanceOf(TimeoutIOException.class);
+                    return closer.add(silent.accept()).isConnected();
+                });
     }
 
     @Test

@@ -227,6 +227,17 @@ final class SuccessionTest {
     }
 
     @Test
+    void aNodeWhoseEntriesMissOneVoterProbesTheOthersToo() {
+        start(3);
+        dropEntries(1, 2, 3);
+        Deliveries deliveries = nodes.get(1).deliveries;
+        for (int round = 0; round < 25; round++) {
+            deliveries.update(Map.of(id(2), 7L), Set.of(id(2), id(3)), false);
+        }
+        assertThat(deliveries.blocked()).containsExactlyInAnyOrder(id(2), id(3));
+    }
+
+    @Test
     void entriesThatWaitForDisksCauseNoElection() {
         start(3);
         withPendingEntries.add(1);

@@ -184,6 +184,22 @@ class StatusOutputTest {
     }
 
     @Test
+    void aLateReplyOfAMemberWhoseBytesArriveIsNoOutage() {
+        MemberProto late = MemberProto.newBuilder()
+                .setId("n2")
+                .setReason("no answer")
+                .setSlow(true)
+                .build();
+        StatusOutput group = StatusOutput.of(List.of(member(status("n1", 100, "n2", "n1", "n2")), late), -1)
+                .titled("sales", "", true);
+
+        assertThat(group.lines(false))
+                .contains("Group sales: may be writable; too few voters have replied in time")
+                .anyMatch(line -> line.startsWith("n2 does not answer in time, although other messages"));
+        assertThat(group.group().isHealthy()).isFalse();
+    }
+
+    @Test
     void theFirstLineNamesTheGroupAndJudgesWritesOnlyIfAllMembersWereAsked() {
         StatusOutput group = StatusOutput.of(List.of(member(status("n1", 100, null, "n1", "n2", "n3"))), -1);
 
