@@ -59,6 +59,14 @@ final class SteadyWritingTest {
         assertThat(outcome.linkShare()).isGreaterThan(0.75);
     }
 
+    @ParameterizedTest
+    @CsvSource({"0, 0.9", "200, 0.66"})
+    void theRequestsForALargeFileKeepTheLinkBusyAtAnyDistance(int roundTripMillis, double minShare) {
+        Load load = new Load(3, 32 << 10, 1, Duration.ofMillis(roundTripMillis));
+
+        assertThat(SteadyWriting.run(1, load, 1, true, null).linkShare()).isGreaterThan(minShare);
+    }
+
     static LongStream seeds() {
         long first = Long.getLong("steady.first", 0);
         return LongStream.range(first, first + Long.getLong("steady.seeds", 2L * FAULTS.size()));

@@ -39,9 +39,7 @@ final class FetchRun {
 
     private static final int MAX_REJECTED_SESSIONS = 2;
     private static final Duration BUSY_PAUSE = Duration.ofMillis(250);
-    /**
-     * A link is slow if a chunk needs this long. One chunk in flight then covers the round trip of the next request.
-     */
+    /** A link is slow if a chunk needs this long; see {@link #requestAheadIfDue}. */
     private static final long SLOW_CHUNK_NANOS = Duration.ofMillis(50).toNanos();
     /** While a striped fetch waits for its oldest request, it polls the other responses at this interval. */
     private static final Duration POLL = Duration.ofMillis(10);
@@ -67,6 +65,9 @@ final class FetchRun {
 
     private long allWaitedNanos;
     private long allFrameBytes;
+    /** The wait for the first chunk, which includes a round trip. */
+    private long firstChunkNanos;
+
     private boolean hasResponded;
 
     /** A request of the window, and the part of its response that has arrived. */
@@ -251,15 +252,32 @@ final class FetchRun {
     }
 
     /**
-     * Sends the second request when the response to the head has begun. On a slow link it is sent before the head's
-     * last chunk, because the two responses would share the link, and the file would grow in bursts that delay each
-     * later member of its chain.
+     * Sends the second request when the response to the head has begun. On a slow link to a near peer, it is sent
+     * before the head's last chunk, because the two responses would share the link, and the file would grow in bursts
+     * that delay each later member of its chain.
      */
     private void requestAheadIfDue(Request head) throws FetchException, InterruptedException {
         boolean isFast = allWaitedNanos < (double) SLOW_CHUNK_NANOS * allFrameBytes / Protocol.CHUNK_BYTES;
-        if (stripes == null && window.size() == 1 && (isFast || head.outstandingBytes <= Protocol.CHUNK_BYTES)) {
+        if (stripes == null
+                && window.size() == 1
+                && (isFast || isPeerDistant() || head.outstandingBytes <= Protocol.CHUNK_BYTES)) {
             requestNext();
         }
+    }
+
+    /**
+     * Returns true if one chunk in flight does not cover the round trip of the next request. That round trip can
+     * double, because the request queues behind the chunks that this node relays.
+     */
+    private boolean isPeerDistant() {
+        long laterChunks = allFrameBytes / Protocol.CHUNK_BYTES - 1;
+        if (laterChunks <= 0) {
+            return false;
+        }
+        long chunkNanos = (allWaitedNanos - firstChunkNanos) / laterChunks;
+        // Either estimate can be too high: the record after a cold handshake, and the first chunk if a relay waited.
+        long roundTripNanos = Math.min(health.of(firstPeer).roundTripNanos(), firstChunkNanos - chunkNanos);
+        return chunkNanos < 2 * roundTripNanos;
     }
 
     private void requestNext() throws FetchException, InterruptedException {
@@ -394,6 +412,7 @@ final class FetchRun {
             throw failure(request, rejected);
         } else if (message instanceof ResponseMessage.Frame frame) {
             sessions.silenceLimit(request.peer).waited(request.waitedNanos, now);
+            firstChunkNanos = allFrameBytes == 0 ? allWaitedNanos : firstChunkNanos;
             allFrameBytes += frame.length();
             request.outstandingBytes -= frame.length();
             if (stripes != null) {
