@@ -223,8 +223,7 @@ public final class MemberConnections implements AutoCloseable {
     public void closeUnused() {
         timedOutNanos.values().removeIf(nanos -> time.nanoTime() - nanos >= MAX_UNUSED.toNanos());
         connections.forEach((key, each) -> {
-            if ((isClosed || time.nanoTime() - each.usedNanos >= MAX_UNUSED.toNanos())
-                    && connections.remove(key, each)) {
+            if ((isClosed || each.isUnused()) && connections.remove(key, each)) {
                 each.close();
             }
         });
@@ -271,6 +270,9 @@ public final class MemberConnections implements AutoCloseable {
         // Guarded by this object.
         private Duration silence = SILENCE.after(Duration.ZERO);
         private Duration sendingTime = SENDING_TIME.after(Duration.ZERO);
+        /** The end of the additional time of all large requests so far. */
+        private long sendingUntilNanos = time.nanoTime();
+
         private long silentSinceNanos = time.nanoTime();
         private long nextReplacementNanos = time.nanoTime();
         private long nextLookupNanos = time.nanoTime();
@@ -468,10 +470,20 @@ public final class MemberConnections implements AutoCloseable {
             return reply;
         }
 
-        private synchronized TimeDuration timeoutFor(int bytes) {
-            return bytes < LARGE_REQUEST_BYTES
-                    ? timeout
-                    : timeout.add(Math.min(sendingTime.toSeconds(), bytes / MIN_BYTES_PER_SECOND), TimeUnit.SECONDS);
+        /** Returns the timeout of a request of this size, and keeps the connection open for its additional time. */
+        private synchronized TimeDuration reserveTimeFor(int bytes) {
+            if (bytes < LARGE_REQUEST_BYTES) {
+                return timeout;
+            }
+            long seconds = Math.min(sendingTime.toSeconds(), bytes / MIN_BYTES_PER_SECOND);
+            long now = time.nanoTime();
+            sendingUntilNanos = now + Math.max(sendingUntilNanos - now, TimeUnit.SECONDS.toNanos(seconds));
+            return timeout.add(seconds, TimeUnit.SECONDS);
+        }
+
+        synchronized boolean isUnused() {
+            long now = time.nanoTime();
+            return Math.min(now - usedNanos, now - sendingUntilNanos) >= MAX_UNUSED.toNanos();
         }
 
         private synchronized void heard() {
@@ -521,7 +533,7 @@ public final class MemberConnections implements AutoCloseable {
                     call.request(1);
                     call.sendMessage(request);
                 }
-                return within(timeoutFor(request.getMessage().getContent().size()), awaited, this::timedOut);
+                return within(reserveTimeFor(request.getMessage().getContent().size()), awaited, this::timedOut);
             }
 
             private void timedOut() {

@@ -293,6 +293,20 @@ class MemberConnectionsTest {
         assertThatThrownBy(send(connections, GROUP, "now")::get).hasMessageContaining("are closed");
     }
 
+    @Test
+    void aConnectionStaysOpenForTheAdditionalTimeOfALargeRequest() throws Exception {
+        startServer();
+        MemberConnections connections = connections(LONG_MILLIS);
+        CompletableFuture<RaftClientReply> reply = send(connections, GROUP, "wait" + " ".repeat(500_000));
+        hasWaitingRequest.get();
+
+        nanos = MemberConnections.MAX_UNUSED.toNanos();
+        connections.closeUnused();
+        lateReply.complete(Message.valueOf("late"));
+
+        assertThat(text(reply)).isEqualTo("late");
+    }
+
     /** A request may time out before gRPC connects for it. */
     private void awaitNewConnection(ServerSocket silent, int second, MemberConnections connections) {
         await().atMost(Duration.ofMillis(LONG_MILLIS))
@@ -388,7 +402,7 @@ class MemberConnectionsTest {
                 .setStateMachine(new BaseStateMachine() {
                     @Override
                     public CompletableFuture<Message> queryStale(Message request, long minIndex) {
-                        if (!request.getContent().toStringUtf8().equals("wait")) {
+                        if (!request.getContent().toStringUtf8().startsWith("wait")) {
                             return CompletableFuture.completedFuture(request);
                         }
                         hasWaitingRequest.complete(null);
