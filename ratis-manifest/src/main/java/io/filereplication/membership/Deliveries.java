@@ -48,6 +48,9 @@ public final class Deliveries {
     private static final class Delivery {
         final Set<ByteString> requestsInFlight = new HashSet<>();
         long confirmed = Long.MIN_VALUE;
+        /** The member's latest count of arrived bytes. It falls when the member restarts or a stream ends. */
+        long reportedBytes;
+        /** The number of times that this count has grown. */
         long arrivals;
         /** Rounds since the last confirmation. */
         int waitingRounds;
@@ -113,13 +116,14 @@ public final class Deliveries {
 
     private void requestArrivals(NodeId member, Delivery delivery) {
         var unused = sender.apply(member, arrivalsRequest).whenComplete((reply, failure) -> {
-            long arrivals = failure == null ? DeliveryProbe.decodeArrivals(reply) : 0;
             synchronized (this) {
                 delivery.requestsInFlight.remove(arrivalsRequest);
-                if (arrivals > delivery.arrivals) {
-                    delivery.arrivals = arrivals;
+                long bytes = failure == null ? DeliveryProbe.decodeArrivals(reply) : delivery.reportedBytes;
+                if (bytes > delivery.reportedBytes) {
+                    delivery.arrivals++;
                     delivery.stalledRounds = Math.min(0, delivery.stalledRounds);
                 }
+                delivery.reportedBytes = bytes;
             }
         });
     }

@@ -354,11 +354,19 @@ public final class Reachability {
         }
         Set<NodeId> all = new HashSet<>(others());
         all.add(self);
-        long unable = 1
-                + reports().stream()
-                        .filter(report -> !deliversToQuorum(report, all))
-                        .count();
-        return 2 * (all.size() - unable) > all.size() && !deliversToQuorum(report(), all);
+        Collection<ReachReport> reports = reports();
+        ReachReport own = report();
+        Set<NodeId> able = new HashSet<>(all);
+        able.removeIf(voter -> voter.equals(self) || isDown(voter, own, reports));
+        reports.stream().filter(report -> !deliversToQuorum(report, all)).forEach(report -> able.remove(report.id()));
+        return 2 * able.size() > all.size() && !deliversToQuorum(own, all);
+    }
+
+    /** Another voter must confirm the silence, because the fault may be in this node's own link. */
+    private static boolean isDown(NodeId voter, ReachReport own, Collection<ReachReport> others) {
+        return own.raftBlocked().contains(voter)
+                && !others.isEmpty()
+                && others.stream().allMatch(report -> report.raftBlocked().contains(voter));
     }
 
     /** Raft itself handles a lost quorum if only ports are blocked. */

@@ -257,6 +257,34 @@ final class SuccessionTest {
     }
 
     @Test
+    void theArrivalsOfARestartedMemberCountAlthoughItsCounterIsLower() {
+        start(3);
+        dropEntries(1, 2, 3);
+        receivingSlowly.addAll(Set.of(2, 3));
+        runRounds(50);
+
+        nodes.get(1).arrivals = 0;
+        runRounds(20);
+
+        assertThat(leader).isOne();
+        assertThat(problems(1)).isEmpty();
+    }
+
+    @Test
+    void aLeaderWhoseEntriesReachNoQuorumStaysUntilTheOthersCanElectASuccessor() {
+        start(3);
+        transfersFail = true;
+        isolate(3);
+        dropEntries(1, 2);
+        runRounds(30);
+        assertThat(stepDowns).isZero();
+
+        blocked.removeIf(route -> route.from() == 2 || route.to() == 2);
+        runRounds(10);
+        assertThat(stepDowns).isOne();
+    }
+
+    @Test
     void nobodyAbstainsIfTooFewVotersCouldDoBetter() {
         start(3);
         dropEntries(1, 2, 3);
