@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.filereplication.cluster.Commands;
 import io.filereplication.cluster.Commands.Result;
+import io.filereplication.node.control.proto.ControlProtocol.RequestProto.CommandCase;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -49,7 +50,7 @@ class NamesAndExitCodesIT {
         startWithoutLeader(ALONE);
         commands.await("the nodes take commands", () -> isUp(N1) && isUp(ALONE));
         // This put takes half a minute. The other tests run meanwhile.
-        putWithoutLeader = inBackground(ALONE, "put", file.toString(), "path");
+        putWithoutLeader = inBackground("put", file.toString(), "path", "--dir=" + commands.directory(ALONE));
         commands.on(N1, "put", file.toString(), "source").succeeds();
     }
 
@@ -58,8 +59,8 @@ class NamesAndExitCodesIT {
         commands.close();
     }
 
-    private static Process startWithoutLeader(String id) throws Exception {
-        return commands.start(
+    private static void startWithoutLeader(String id) throws Exception {
+        commands.start(
                 id,
                 "--peer",
                 commands.peer(id),
@@ -74,8 +75,8 @@ class NamesAndExitCodesIT {
     }
 
     /** Each command gets a thread, because the common pool may have fewer threads than a test has commands. */
-    private static Future<Result> inBackground(String id, String... arguments) {
-        FutureTask<Result> command = new FutureTask<>(() -> commands.on(id, arguments));
+    private static Future<Result> inBackground(String... arguments) {
+        FutureTask<Result> command = new FutureTask<>(() -> commands.run(arguments));
         new Thread(command, "command").start();
         return command;
     }
@@ -193,35 +194,32 @@ class NamesAndExitCodesIT {
     @Test
     void aChangeMayHaveBeenMadeWhenTheNodeIsKilledBeforeItAnswers() throws Exception {
         String id = "killed";
-        Process node = startWithoutLeader(id);
+        startWithoutLeader(id);
         commands.await("the node takes commands", () -> isUp(id));
-        List<Future<Result>> changes = List.of(
-                inBackground(id, "put", file.toString(), "path"),
-                inBackground(id, "rm", "path"),
-                inBackground(id, "member", "add", commands.peer("other")));
-        Future<Result> read = inBackground(id, "get", "path", "-", "--wait", "60s");
-        commands.await("the node has four requests", () -> requests(node) == 4);
+        Path socket = home.resolve("relay");
+        try (ControlRelay relay =
+                new ControlRelay(socket, commands.directory(id).resolve("control.socket"))) {
+            String viaRelay = "--socket=" + socket;
+            List<Future<Result>> changes = List.of(
+                    inBackground("put", file.toString(), "path", viaRelay),
+                    inBackground("rm", "path", viaRelay),
+                    inBackground("member", "add", commands.peer("other"), viaRelay));
+            Future<Result> read = inBackground("get", "path", "-", "--wait", "60s", viaRelay);
+            commands.await(
+                    "the node has four requests",
+                    () -> relay.delivered(CommandCase.CHANGE) == 2
+                            && relay.delivered(CommandCase.ADD_MEMBER) == 1
+                            && relay.delivered(CommandCase.GET) == 1);
 
-        commands.kill(id);
-        // The killed JVM cannot delete the socket that it has opened for jcmd.
-        Files.deleteIfExists(Path.of(System.getProperty("java.io.tmpdir"), ".java_pid" + node.pid()));
+            commands.kill(id);
 
-        for (Future<Result> change : changes) {
-            Result result = change.get(60, TimeUnit.SECONDS);
-            assertThat(result.code()).as("%s", result).isEqualTo(UNKNOWN);
-            assertThat(result.err()).contains("may have been made");
+            for (Future<Result> change : changes) {
+                Result result = change.get(60, TimeUnit.SECONDS);
+                assertThat(result.code()).as("%s", result).isEqualTo(UNKNOWN);
+                assertThat(result.err()).contains("may have been made");
+            }
+            assertThat(read.get(60, TimeUnit.SECONDS).code()).isEqualTo(NO_NODE);
         }
-        assertThat(read.get(60, TimeUnit.SECONDS).code()).isEqualTo(NO_NODE);
-    }
-
-    /** Counts the requests that the node is carrying out, each on a thread of its own. */
-    private static int requests(Process node) throws Exception {
-        String jcmd = Path.of(System.getProperty("java.home"), "bin", "jcmd").toString();
-        Result threads = commands.run(Map.of(), List.of(jcmd, Long.toString(node.pid()), "Thread.print"));
-        return (int) threads.out()
-                .lines()
-                .filter(line -> line.contains(".RequestDispatcher.execute("))
-                .count();
     }
 
     @Test
