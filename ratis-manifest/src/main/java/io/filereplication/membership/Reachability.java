@@ -313,6 +313,11 @@ public final class Reachability {
         return select(peer -> peer.raft.isReached());
     }
 
+    /** The voters whose Raft port has responded to earlier probes, but not to the latest ones. */
+    public Set<NodeId> noLongerReplying() {
+        return select(peer -> peer.raft.hasResponded && !peer.raft.isReached());
+    }
+
     /** The voters that have sent no report: those of an older build, and those that have never replied. */
     public Set<NodeId> withoutReport() {
         return select(peer -> peer.report == null);

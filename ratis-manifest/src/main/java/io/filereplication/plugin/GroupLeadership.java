@@ -171,6 +171,7 @@ final class GroupLeadership implements Succession.Raft {
     private void watchDeliveries(RaftServer.Division division) {
         Map<NodeId, Long> followers = followers(division);
         Set<NodeId> heard = new HashSet<>(reachability.replying());
+        Set<NodeId> doubted = reachability.noLongerReplying();
         followers.forEach((id, written) -> {
             if (written != SILENT) {
                 heard.add(id);
@@ -180,7 +181,9 @@ final class GroupLeadership implements Succession.Raft {
         RaftPeerId leader = division.getInfo().getLeaderId();
         if (division.getInfo().isLeader()) {
             long flushed = division.getRaftLog().getFlushIndex();
-            followers.values().removeIf(written -> written >= flushed);
+            // If only heartbeats pass, TLS handshakes may be too large. The follower then cannot propose entries, and
+            // cannot report that either.
+            followers.entrySet().removeIf(each -> each.getValue() >= flushed && !doubted.contains(each.getKey()));
             receivers = followers;
         } else if (leader != null) {
             receivers = writerWait.get().toSeconds() > 0 ? Map.of(RaftIds.nodeId(leader), SILENT) : Map.of();
