@@ -363,7 +363,9 @@ public final class Reachability {
         ReachReport own = report();
         Set<NodeId> able = new HashSet<>(all);
         able.removeIf(voter -> voter.equals(self) || isDown(voter, own, reports));
-        reports.stream().filter(report -> !deliversToQuorum(report, all)).forEach(report -> able.remove(report.id()));
+        reports.stream()
+                .filter(report -> !report.mayLead() || !deliversToQuorum(report, all))
+                .forEach(report -> able.remove(report.id()));
         return 2 * able.size() > all.size() && !deliversToQuorum(own, all);
     }
 

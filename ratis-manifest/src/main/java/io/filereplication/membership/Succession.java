@@ -49,6 +49,7 @@ public final class Succession {
     private int betterRounds;
     private int pauseRounds;
     private int roundsToWait;
+    private boolean hadHandicap;
 
     /** This node's Raft server. No method blocks. */
     public interface Raft {
@@ -93,7 +94,10 @@ public final class Succession {
         better = found;
         roundsToWait = Math.max(0, roundsToWait - 1);
         String handicap = raft.handicap();
-        if (handicap != null && roundsToWait == 0) {
+        // The pause after a failed transfer must not prolong an outage.
+        boolean isNewHandicap = handicap != null && !hadHandicap;
+        hadHandicap = handicap != null;
+        if (handicap != null && (isNewHandicap || roundsToWait == 0)) {
             roundsToWait = 2 * MIN_PAUSE_ROUNDS;
             // Try a transfer first, because it avoids an election timeout. It needs a voter of the highest priority and
             // a committed configuration, so step down if it fails.

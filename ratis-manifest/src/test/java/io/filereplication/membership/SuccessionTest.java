@@ -285,6 +285,20 @@ final class SuccessionTest {
     }
 
     @Test
+    void aVoterWithAHangingDiskDoesNotCountTowardsTheQuorumOfASuccessor() {
+        start(3);
+        transfersFail = true;
+        ineligible.add(3);
+        dropEntries(1, 2, 3);
+        runRounds(30);
+        assertThat(stepDowns).isZero();
+
+        ineligible.clear();
+        runRounds(10);
+        assertThat(stepDowns).isOne();
+    }
+
+    @Test
     void nobodyAbstainsIfTooFewVotersCouldDoBetter() {
         start(3);
         dropEntries(1, 2, 3);
