@@ -15,6 +15,7 @@ import io.filereplication.plugin.FileReplicationConfigKeys;
 import io.filereplication.pull.PullerStats;
 import io.filereplication.serve.ServeStats;
 import java.lang.reflect.Field;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -24,6 +25,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.stream.Stream;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.junit.jupiter.api.Test;
 
@@ -54,6 +56,18 @@ class ReleasedNamesTest {
         }
 
         assertStillHasAll("settings.txt", settings);
+    }
+
+    @Test
+    void everyRecommendedSettingOfRatisKeepsItsValue() throws Exception {
+        RaftProperties properties = new RaftProperties();
+        FileReplicationConfigKeys.applyRecommended(properties);
+
+        List<String> present = Files.readAllLines(ReleasedList.DIRECTORY.resolve("recommended.txt")).stream()
+                .map(line -> line.substring(0, line.indexOf(" = ")))
+                .map(key -> key + " = " + properties.get(key))
+                .toList();
+        assertStillHasAll("recommended.txt", present);
     }
 
     /** The values in a node that has only the settings that it needs. Its directory is {@code /DIR}. */
