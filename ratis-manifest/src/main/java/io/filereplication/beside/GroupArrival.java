@@ -3,6 +3,7 @@ package io.filereplication.beside;
 import io.filereplication.membership.GroupMembers;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -21,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>Its own record is about this group, because the group has kept its log here, or lists this server twice.
- *   <li>The file group has this server as a voter.
+ *   <li>The file group has this server as a voter, or the application's group knows it as a former member.
  *   <li>A member of the group knows the history, or else a former member does.
  *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then return.
  *   <li>Nobody has files, so the voters bootstrap a new history. A silent voter may have the only log, so a bootstrap
@@ -142,7 +143,7 @@ final class GroupArrival {
      * have left count, and only if no founder is left that would know of any files itself.
      */
     private Optional<UUID> historyAtFormerMembers() {
-        if (record.origin().isUnchecked() || isFounder() || founderAmongVoters().isPresent()) {
+        if (record.origin().isUnchecked() || isFounder() || founderAmong(members.voters()).isPresent()) {
             return Optional.empty();
         }
         List<Referral> former = fellows.replies().entrySet().stream()
@@ -180,7 +181,10 @@ final class GroupArrival {
     /** The step if no other server has changed this server's view of the history. */
     private Step withoutNews() {
         if (record.origin().isUnchecked()) {
-            return record.origin().returns() ? countReturns() : checkMembership();
+            if (record.origin().returns()) {
+                return countReturns();
+            }
+            return isKnownAsFormerMember() ? acceptRecord() : checkMembership();
         }
         if (!record.ownsFiles() || record.history() == null) {
             return withoutHistory();
@@ -196,6 +200,25 @@ final class GroupArrival {
         return stored == LocalGroup.Stored.NOTHING ? new Step.Store(record.withoutFiles()) : join(reply -> false);
     }
 
+    private Step acceptRecord() {
+        return new Step.Store(record.with(record.origin().checked()));
+    }
+
+    /**
+     * The log of an aborted addition never shows which group it belongs to, and the application may keep it. But if the
+     * records of the living group lead to a server that has not joined yet, that server was a member before.
+     */
+    private boolean isKnownAsFormerMember() {
+        GroupMembers confirmed = facts.confirmedApplication().orElse(members);
+        Set<RaftPeerId> living = Trail.ids(confirmed.all());
+        if (!members.all().isEmpty() || living.contains(self)) {
+            return false;
+        }
+        // As in historyAtFormerMembers, other former members count only if no founder is left.
+        Survey witnesses = founderAmong(confirmed.voters()).isPresent() ? fellows.only(living) : fellows;
+        return witnesses.only(Trail.ids(witnesses.servers(Referral::hasCheckedRecord))).reachedFrom(living, living).contains(self);
+    }
+
     /**
      * Histories cannot be compared if this log or those of the members have none yet. But no bootstrap includes a voter
      * with an unchecked record, so a file group that has this voter is the one of its record, and may need its vote.
@@ -203,28 +226,50 @@ final class GroupArrival {
     private Step checkMembership() {
         // A log with a history may have files, so a server that may still be in an earlier group cannot confirm it.
         Survey witnesses = record.history() == null ? fellows : fellows.only(Trail.ids(members.all()));
+        Predicate<Referral> isWitness =
+                reply -> record.history() == null || (reply.runsApplication() && reply.hasCheckedRecord());
         List<Referral.View> files = witnesses.stream()
-                .filter(reply -> record.history() == null
-                        || (reply.runsApplication() && reply.source() == Referral.Source.RECORD))
+                .filter(isWitness)
                 .filter(reply -> reply.record().ownsFiles())
                 .flatMap(reply -> Stream.ofNullable(reply.files()))
                 .filter(view -> !view.members().voters().isEmpty())
                 .toList();
         ApplicationLog log = facts.local().log();
         boolean isCaughtUp = log != null && log.isCaughtUp();
-        boolean isBootstrapping = bootstrapsOf(fellows.stream().filter(Referral::runsApplication))
+        boolean isBootstrapping = bootstrapsOf(fellows.stream().filter(Referral::runsApplication).filter(isWitness))
                 .anyMatch(initial -> Trail.ids(initial.voters()).contains(self));
         if (isBootstrapping || (isCaughtUp && files.stream().anyMatch(view -> view.hasVoter(self)))) {
-            return new Step.Store(record.with(record.origin().checked()));
+            return acceptRecord();
         }
         if (!isCaughtUp) {
             return waitFor(untilMember());
         }
-        List<RaftPeer> awaited = new ArrayList<>(witnesses.silent().keySet());
+        Survey successors = successorsAmongFounders();
+        if (successors.stream().anyMatch(this::hasReturnedWithoutOtherFiles)) {
+            return acceptRecord();
+        }
+        Set<RaftPeer> awaited = new HashSet<>(witnesses.silent().keySet());
         awaited.addAll(witnesses.servers(GroupArrival::isAboutToOpenLog));
+        awaited.addAll(successors.servers(reply -> reply.runsApplication() && reply.record().origin().isUnchecked()
+                && reply.record().trail().endsWith(Trail.ids(firstVoters()))));
         return files.isEmpty() && !awaited.isEmpty()
-                ? waitFor("until " + Survey.names(awaited) + " can name their members: start the servers that are down")
+                ? waitFor("until " + Survey.names(List.copyOf(awaited)) + " can name their members: start the servers that are down")
                 : new Step.Store(record.ofEarlierGroup());
+    }
+
+    /** The replies of the group's first voters, if this server has left the group of its record to exactly those. */
+    private Survey successorsAmongFounders() {
+        Set<RaftPeerId> founders = Trail.ids(firstVoters());
+        boolean areSuccessors = founders.equals(record.trail().lastVoters()) && !founders.contains(self);
+        return fellows.only(areSuccessors ? founders : Set.of());
+    }
+
+    /** A group can be deleted and return before its files have followed it. Its new log then hides the former members. */
+    private boolean hasReturnedWithoutOtherFiles(Referral successor) {
+        return successor.hasCheckedRecord()
+                && successor.record().origin().returns()
+                && successor.record().history() == null
+                && fellows.stream().noneMatch(reply -> reply.record().isConfirmed());
     }
 
     private static boolean isAboutToOpenLog(Referral reply) {
@@ -255,7 +300,7 @@ final class GroupArrival {
         }
         undecided.removeIf(server -> !founders.contains(server.getId()));
         if (2 * agreeing > founders.size()) {
-            return new Step.Store(record.with(record.origin().checked()));
+            return acceptRecord();
         }
         return 2 * (agreeing + undecided.size()) > founders.size()
                 ? waitFor("until " + Survey.names(undecided) + " can confirm that they return: add that group there")
@@ -425,7 +470,7 @@ final class GroupArrival {
         }
         Optional<RaftPeer> beginning = fellows.servers(GroupArrival::isAboutToBootstrap).stream()
                 .findFirst()
-                .or(() -> record.origin().hasJoined() ? founderAmongVoters() : Optional.empty());
+                .or(() -> record.origin().hasJoined() ? founderAmong(members.voters()) : Optional.empty());
         if (beginning.isPresent()) {
             return Optional.of("until " + beginning.get().getId() + " has bootstrapped their group");
         }
@@ -460,7 +505,7 @@ final class GroupArrival {
     private boolean mayHaveFiles(RaftPeer server, Referral reply) {
         GroupRecord other = reply.record();
         if (other.origin().isUnchecked()) {
-            return other.state() == GroupRecord.State.SERVING;
+            return other.state() == GroupRecord.State.SERVING || reply.awaitsCheck();
         }
         boolean mayBeOfLaterGroup = reply.source() == Referral.Source.RECORD
                 && !reply.hasApplication()
@@ -482,13 +527,13 @@ final class GroupArrival {
     }
 
     /** Another voter that may bootstrap without the replies of former members. */
-    private Optional<RaftPeer> founderAmongVoters() {
+    private Optional<RaftPeer> founderAmong(List<RaftPeer> voters) {
         return fellows
                 .servers(reply -> reply.runsApplication()
                         && !reply.record().origin().founders().isEmpty()
                         && !reply.record().origin().hasJoined())
                 .stream()
-                .filter(members.voters()::contains)
+                .filter(voters::contains)
                 .findFirst();
     }
 

@@ -154,8 +154,10 @@ final class OwnedGroup {
             }
             GroupRecord next = before.equals(added) ? stored : stored.updated(self, before.lastLog(), true);
             if (added.isNew()) {
-                // A program that has deleted the storage root wants the id for a new group.
-                next = (added.hasRoot() ? next : next.withoutReturn())
+                // A program that has deleted the storage root wants the id for a new group. And files that have
+                // left this server can only return on others.
+                boolean mayReturn = added.hasRoot() && next.state() != GroupRecord.State.LEFT;
+                next = (mayReturn ? next : next.withoutReturn())
                         .onNewLog(added.kind() == LocalGroup.Kind.MANAGED);
             }
             next = store(stored, next.in(GroupRecord.State.SERVING));

@@ -89,6 +89,16 @@ public record Referral(
         return source == Source.RECORD || source == Source.MEMBERS;
     }
 
+    /** Returns true if the server knows whether its files belong to its last group with this id. */
+    boolean hasCheckedRecord() {
+        return source == Source.RECORD && !record.origin().isUnchecked();
+    }
+
+    /** Returns true if the server rests with the log of an aborted addition, and checks its record only on a recall. */
+    boolean awaitsCheck() {
+        return record.state() == GroupRecord.State.UNUSED && record.origin().isUndecided();
+    }
+
     /** The history of the last group that the server has had with this id; null if it is unknown. */
     @Nullable
     UUID history() {

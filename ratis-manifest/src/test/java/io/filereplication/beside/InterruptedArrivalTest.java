@@ -100,11 +100,7 @@ class InterruptedArrivalTest {
     void aNewListenerDoesNotBootstrapWhileTheFilesWaitOnAFormerMember() {
         create(n1);
         assertServesGroup(n1);
-        n2.isCutOff = true;
-        stalled.add(n1.peer.getId());
-        add(n2, voters());
-        configure(n2);
-        remove(n1);
+        moveWithoutFiles(n1, n2);
         n1.stop();
         stalled.clear();
         remove(n2);
@@ -186,6 +182,125 @@ class InterruptedArrivalTest {
         assertServesGroup(rejoining);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void filesLeaveAFormerMemberThatKeepsTheDirectoryOfAnAbortedAddition(boolean restarts) {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+
+        abortAdditionAndKeepDirectory(n1);
+        if (restarts) {
+            restart(n1);
+        }
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void anAbortedAdditionOfAFormerMemberWithoutFilesDoesNotBlockTheBootstrap() {
+        n1.isCutOff = true;
+        n2.isCutOff = true;
+        create(n1, n2);
+        configure(n2);
+        remove(n1);
+
+        abortAdditionAndKeepDirectory(n1);
+        resume(n1, n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void filesReturnFromAFormerMemberThatRestsWithTheDirectoryOfAnAbortedAddition() {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+        remove(n2);
+        abortAdditionAndKeepDirectory(n1);
+        resume(n2);
+        awaitRest();
+
+        create(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void theDirectoryOfAnAbortedAdditionDoesNotBringFilesIntoALaterGroup() {
+        create(n1, n2);
+        assertServesGroup(n1);
+        delete(n1, n2);
+        cluster.acknowledged.clear();
+        cluster.allowed.clear();
+        n2.isCutOff = true;
+        create(n2, n3);
+
+        abortAdditionAndKeepDirectory(n1);
+        restart(n1);
+        cluster.time.pass(Duration.ofSeconds(10));
+        configure(n1, n2, n3);
+        resume(n2);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void theOnlyCopySurvivesIfItsServerJoinsAGroupThatHasReturnedWithoutIt() {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+        remove(n2);
+        create(n2);
+
+        add(n1, voters());
+        configure(n1, n2);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void theBootstrapOfAnEarlierReleaseDoesNotConfirmTheLogOfAnEarlierGroup() {
+        create(n1);
+        assertServesGroup(n1);
+        delete(n1);
+        cluster.acknowledged.clear();
+        cluster.allowed.clear();
+
+        n2.isEarlierRelease = true;
+        stalled.addAll(Set.of(n1.peer.getId(), n2.peer.getId()));
+        create(n2);
+        add(n1, voters());
+        configure(n1, n2);
+        n2.opened.start(new Step.Start(voters(n1, n2).all(), false));
+        stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
+    /** Until {@link #resume}, the old server takes no step, and the new one cannot learn the history. */
+    private void moveWithoutFiles(FakeServer from, FakeServer to) {
+        to.isCutOff = true;
+        stalled.add(from.peer.getId());
+        add(to, voters());
+        configure(to);
+        remove(from);
+    }
+
+    private void resume(FakeServer... cutOff) {
+        stalled.clear();
+        Stream.of(cutOff).forEach(server -> server.isCutOff = false);
+    }
+
+    private void abortAdditionAndKeepDirectory(FakeServer server) {
+        add(server, voters());
+        FakeRaft.Log directory = server.applicationLog;
+        remove(server);
+        server.applicationLog = directory;
+    }
+
     private static boolean hasHistoryEntry(FakeServer server) {
         return server.filesLog != null && server.filesLog.last != null && server.filesLog.last.history != null;
     }
@@ -242,6 +357,10 @@ class InterruptedArrivalTest {
     private void delete(FakeServer... servers) {
         Stream.of(servers).forEach(this::remove);
         stalled.clear();
+        awaitRest();
+    }
+
+    private void awaitRest() {
         await(() ->
                 cluster.servers.stream().allMatch(server -> server.owner.ids().isEmpty()));
     }
