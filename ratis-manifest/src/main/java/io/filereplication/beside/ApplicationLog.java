@@ -7,6 +7,7 @@ import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
@@ -17,6 +18,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLog;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The configurations of an application's group, as this server's log has them.
@@ -121,6 +123,17 @@ public record ApplicationLog(
                 .dropWhile(each -> !each.has(self))
                 .dropWhile(each -> each.has(self))
                 .anyMatch(each -> each.has(self));
+    }
+
+    /** Returns true if the only membership of {@code self} ends with the voters that it knew before it had this log. */
+    boolean replaysRemovalOf(RaftPeerId self, @Nullable Set<RaftPeerId> knownVoters) {
+        return initial.voters().isEmpty()
+                && !hasAddedAgain(self)
+                && configurations.stream()
+                        .dropWhile(each -> !each.has(self))
+                        .dropWhile(each -> each.has(self))
+                        .limit(1)
+                        .anyMatch(each -> Trail.ids(each.voters()).equals(knownVoters));
     }
 
     /**

@@ -183,7 +183,9 @@ public final class Following {
                 .servers(reply -> reply.hasTrace()
                         && !reply.hasApplication()
                         && !isInformed(facts, reply)
-                        && (knowsHistory ? !facts.isForeign(reply) : reply.awaitsCheck() || (reply.history() == null && reply.hasLog())))
+                        && (knowsHistory
+                                ? !facts.isForeign(reply)
+                                : reply.awaitsCheck() || (reply.history() == null && reply.hasLog())))
                 .stream()
                 .filter(server ->
                         members.map(known -> known.all().contains(server)).orElse(!left.contains(server)))

@@ -143,7 +143,9 @@ final class GroupArrival {
      * have left count, and only if no founder is left that would know of any files itself.
      */
     private Optional<UUID> historyAtFormerMembers() {
-        if (record.origin().isUnchecked() || isFounder() || founderAmong(members.voters()).isPresent()) {
+        if (record.origin().isUnchecked()
+                || isFounder()
+                || founderAmong(members.voters()).isPresent()) {
             return Optional.empty();
         }
         List<Referral> former = fellows.replies().entrySet().stream()
@@ -216,7 +218,10 @@ final class GroupArrival {
         }
         // As in historyAtFormerMembers, other former members count only if no founder is left.
         Survey witnesses = founderAmong(confirmed.voters()).isPresent() ? fellows.only(living) : fellows;
-        return witnesses.only(Trail.ids(witnesses.servers(Referral::hasCheckedRecord))).reachedFrom(living, living).contains(self);
+        return witnesses
+                .only(Trail.ids(witnesses.servers(Referral::hasCheckedRecord)))
+                .reachedFrom(living, living)
+                .contains(self);
     }
 
     /**
@@ -236,7 +241,8 @@ final class GroupArrival {
                 .toList();
         ApplicationLog log = facts.local().log();
         boolean isCaughtUp = log != null && log.isCaughtUp();
-        boolean isBootstrapping = bootstrapsOf(fellows.stream().filter(Referral::runsApplication).filter(isWitness))
+        boolean isBootstrapping = bootstrapsOf(
+                        fellows.stream().filter(Referral::runsApplication).filter(isWitness))
                 .anyMatch(initial -> Trail.ids(initial.voters()).contains(self));
         if (isBootstrapping || (isCaughtUp && files.stream().anyMatch(view -> view.hasVoter(self)))) {
             return acceptRecord();
@@ -250,10 +256,12 @@ final class GroupArrival {
         }
         Set<RaftPeer> awaited = new HashSet<>(witnesses.silent().keySet());
         awaited.addAll(witnesses.servers(GroupArrival::isAboutToOpenLog));
-        awaited.addAll(successors.servers(reply -> reply.runsApplication() && reply.record().origin().isUnchecked()
+        awaited.addAll(successors.servers(reply -> reply.runsApplication()
+                && reply.record().origin().isUnchecked()
                 && reply.record().trail().endsWith(Trail.ids(firstVoters()))));
         return files.isEmpty() && !awaited.isEmpty()
-                ? waitFor("until " + Survey.names(List.copyOf(awaited)) + " can name their members: start the servers that are down")
+                ? waitFor("until " + Survey.names(List.copyOf(awaited))
+                        + " can name their members: start the servers that are down")
                 : new Step.Store(record.ofEarlierGroup());
     }
 
@@ -264,7 +272,9 @@ final class GroupArrival {
         return fellows.only(areSuccessors ? founders : Set.of());
     }
 
-    /** A group can be deleted and return before its files have followed it. Its new log then hides the former members. */
+    /**
+     * A group can be deleted and return before its files have followed it. Its new log then hides the former members.
+     */
     private boolean hasReturnedWithoutOtherFiles(Referral successor) {
         return successor.hasCheckedRecord()
                 && successor.record().origin().returns()
@@ -364,13 +374,18 @@ final class GroupArrival {
                             initial.find(self) != null && fellows.silent().isEmpty())
                     .findFirst()
                     .map(initial -> start(initial.all(), false))
-                    .orElseGet(() -> waitFor(untilMember()));
+                    .orElseGet(this::awaitMembership);
         }
         boolean isInvited = facts.requests().contains(Facts.Request.INVITATION);
         if (isInvited && !isFounder() && stored == LocalGroup.Stored.NOTHING) {
             return awaitAddition();
         }
         return obstacleAtVoters().map(GroupArrival::waitFor).orElseGet(this::bootstrap);
+    }
+
+    /** Other servers wait for one that has stored that it bootstraps, so it withdraws that first. */
+    private Step awaitMembership() {
+        return record.ownsFiles() ? new Step.Store(record.withoutFiles()) : waitFor(untilMember());
     }
 
     /** A member names the history only after the first entries, and a damaged one never does. */

@@ -160,7 +160,10 @@ public record GroupRecord(
 
     /** Returns false if the addition of this server may have been aborted, so that its log proves nothing. */
     private boolean hasBecomeMember(RaftPeerId self, ApplicationLog log) {
-        return (!log.isNew() && !origin.isUndecided()) || log.showsAdditionOf(self);
+        if (origin.isUndecided()) {
+            return log.showsAdditionOf(self) && !log.replaysRemovalOf(self, trail.lastVoters());
+        }
+        return !log.isNew() || log.showsAdditionOf(self);
     }
 
     /** Finds out if the rest of this record is about the group that has this log. */

@@ -199,10 +199,27 @@ class InterruptedArrivalTest {
     }
 
     @Test
-    void anAbortedAdditionOfAFormerMemberWithoutFilesDoesNotBlockTheBootstrap() {
-        n1.isCutOff = true;
+    void theOnlyCopySurvivesAnAbortedAdditionThatHasReplayedTheWholeLog() {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+
+        add(n1, voters());
+        n1.applicationLog.last = n2.applicationLog.last;
+        n1.applicationLog.committed = n2.applicationLog.committed;
+        remove(n1);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void anAbortedAdditionOfAFormerMemberWithoutFilesDoesNotBlockTheBootstrap(boolean hasBegun) {
+        n1.isCutOff = !hasBegun;
         n2.isCutOff = true;
         create(n1, n2);
+        await(() -> !hasBegun || n1.files() != null);
         configure(n2);
         remove(n1);
 
