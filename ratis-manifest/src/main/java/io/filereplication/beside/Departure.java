@@ -38,6 +38,7 @@ final class Departure {
             return facts.local().files() == null ? Optional.of(new Step.Wait(Step.Pace.URGENTLY)) : Optional.empty();
         }
         Optional<Step> news = isOpen && facts.local().files() == null ? GroupArrival.identify(facts) : Optional.empty();
+        news = news.or(() -> GroupArrival.checkFormerMember(facts));
         if (news.isPresent()) {
             return news;
         }
@@ -167,14 +168,19 @@ final class Departure {
     /**
      * Returns true if a server that is being closed should wait for these files. That is useless if the application has
      * removed its group here without a change of members, as it does to delete the group.
+     *
+     * @param wasMoving true if the previous check has returned true, which a silent server cannot disprove
      */
-    static boolean isMovingAway(Facts facts) {
+    static boolean isMovingAway(Facts facts, boolean wasMoving) {
         Survey survey = facts.survey();
         GroupRecord.State state = facts.record().state();
         if (!facts.isLeaving() || facts.kind() != LocalGroup.Kind.MANAGED || state == GroupRecord.State.LEFT) {
             return false;
         }
-        if (survey != null && state == GroupRecord.State.UNUSED) {
+        if (survey == null || (wasMoving && !survey.silent().isEmpty())) {
+            return true;
+        }
+        if (state == GroupRecord.State.UNUSED) {
             // The two groups may still need this server's referral.
             return showsApplication(facts, survey) || (!survey.silent().isEmpty() && hasMovedAway(facts));
         }
@@ -182,8 +188,7 @@ final class Departure {
         boolean mayBeBehind = facts.local().log() != null
                 && facts.local().stored() == LocalGroup.Stored.LOG
                 && facts.committedFiles() == null;
-        return survey == null
-                || hasMovedAway(facts)
+        return hasMovedAway(facts)
                 || (mayBeBehind && !survey.silent().isEmpty())
                 || survey.stream()
                         .filter(reply -> !facts.isForeign(reply))

@@ -85,6 +85,14 @@ final class GroupArrival {
         return facts.hasLogOfGroup() ? Optional.empty() : new GroupArrival(facts).identify();
     }
 
+    /** The step that checks the record after an aborted addition, so that its referral counts again. Needs a survey. */
+    static Optional<Step> checkFormerMember(Facts facts) {
+        GroupArrival arrival = new GroupArrival(facts);
+        return facts.record().origin().isUndecided() && arrival.isKnownAsFormerMember()
+                ? Optional.of(arrival.acceptRecord())
+                : Optional.empty();
+    }
+
     /** The step of a server that serves the file group, but has no committed entry yet. */
     static Step beforeFirstCommit(Facts facts, Replica files) {
         Optional<Step> news = facts.survey() == null ? Optional.empty() : new GroupArrival(facts).identify();
@@ -213,7 +221,9 @@ final class GroupArrival {
     private boolean isKnownAsFormerMember() {
         GroupMembers confirmed = facts.confirmedApplication().orElse(members);
         Set<RaftPeerId> living = Trail.ids(confirmed.all());
-        if (!members.all().isEmpty() || living.contains(self)) {
+        if (!members.all().isEmpty()
+                || living.contains(self)
+                || fellows.only(living).stream().anyMatch(facts::isForeign)) {
             return false;
         }
         // As in historyAtFormerMembers, other former members count only if no founder is left.

@@ -121,12 +121,16 @@ public final class GroupOwner implements AutoCloseable {
         return survey(group).thenApply(facts -> facts.confirmedApplication().orElseGet(facts::ownMembers));
     }
 
-    /** Takes a survey, and completes with true if the server should not be closed yet because of this removed group. */
-    public CompletableFuture<Boolean> isMovingAway(RaftGroupId id) {
+    /**
+     * Takes a survey, and completes with true if the server should not be closed yet because of this removed group.
+     *
+     * @param wasMoving true if the previous check of this close had that result
+     */
+    public CompletableFuture<Boolean> isMovingAway(RaftGroupId id, boolean wasMoving) {
         OwnedGroup known = groups.get(id);
         return known == null
                 ? CompletableFuture.completedFuture(false)
-                : survey(known.group()).thenApply(Departure::isMovingAway);
+                : survey(known.group()).thenApply(facts -> Departure.isMovingAway(facts, wasMoving));
     }
 
     private CompletableFuture<Facts> survey(LocalGroup target) {

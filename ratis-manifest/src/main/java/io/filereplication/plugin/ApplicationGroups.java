@@ -253,9 +253,11 @@ final class ApplicationGroups implements StateMachine.Registry {
         Deadline deadline = new Deadline(table.scheduler, timeout);
         Set<RaftGroupId> moving = new HashSet<>(removedOf(table.owner.ids()));
         try {
-            while (!moving.isEmpty() && !deadline.isOver()) {
+            for (boolean wasMoving = false; !moving.isEmpty() && !deadline.isOver(); wasMoving = true) {
                 Map<RaftGroupId, CompletableFuture<Boolean>> checks = new HashMap<>();
-                moving.forEach(id -> checks.put(id, table.owner.isMovingAway(id)));
+                for (RaftGroupId id : moving) {
+                    checks.put(id, table.owner.isMovingAway(id, wasMoving));
+                }
                 for (Map.Entry<RaftGroupId, CompletableFuture<Boolean>> check : checks.entrySet()) {
                     CompletableFuture<Boolean> isMoving = check.getValue().exceptionally(failure -> true);
                     if (table.scheduler.await(isMoving, deadline.left()) && !isMoving.join()) {

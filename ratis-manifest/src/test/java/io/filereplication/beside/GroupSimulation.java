@@ -230,10 +230,12 @@ final class GroupSimulation {
         GroupOwner owner = server.owner;
         long end = cluster.time.millis() + CLOSE_TIMEOUT.toMillis();
         boolean isMoving = waitsAtClose;
+        boolean wasMoving = false;
         while (isMoving && owner != null && owner == server.owner && cluster.time.millis() < end) {
             CompletableFuture<Boolean> check =
-                    owner.isMovingAway(FakeCluster.ID).exceptionally(killed -> true);
+                    owner.isMovingAway(FakeCluster.ID, wasMoving).exceptionally(killed -> true);
             isMoving = !cluster.time.runUntil(check::isDone, CLOSE_TIMEOUT) || check.join();
+            wasMoving = isMoving;
             cluster.time.pass(POLL);
         }
         server.isLost = !isMoving;

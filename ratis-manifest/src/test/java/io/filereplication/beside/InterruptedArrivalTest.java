@@ -8,6 +8,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -295,6 +296,43 @@ class InterruptedArrivalTest {
         stalled.clear();
 
         assertServesGroup(n1);
+    }
+
+    @Test
+    void theReferralOfAFormerMemberWithoutFilesCountsAfterAnAbortedAddition() {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+        n1.isCutOff = true;
+        moveWithoutFiles(n2, n3);
+
+        abortAdditionAndKeepDirectory(n2);
+        resume(n2);
+        await(() -> n2.opened == null);
+        resume(n1, n3);
+
+        assertServesGroup(n3);
+    }
+
+    @Test
+    void failedRequestsDoNotEndTheWaitOfAClosingServerThatHasMissedItsRemoval() {
+        create(n1, n2, n3);
+        assertServesGroup(n1);
+        remove(n1);
+        cluster.servers.forEach(server -> stalled.add(server.peer.getId()));
+        configure(n2, n3);
+        stalled.remove(n1.peer.getId());
+        assertThat(isMovingAway(n1, false)).isTrue();
+
+        n1.isCutOff = true;
+
+        assertThat(isMovingAway(n1, true)).isTrue();
+    }
+
+    private boolean isMovingAway(FakeServer server, boolean wasMoving) {
+        CompletableFuture<Boolean> check = server.owner.isMovingAway(FakeCluster.ID, wasMoving);
+        await(check::isDone);
+        return check.join();
     }
 
     /** Until {@link #resume}, the old server takes no step, and the new one cannot learn the history. */
