@@ -47,7 +47,7 @@ class GroupSimulationTest {
         SILENT_SERVERS_ARE_IGNORED("Rule 5", 15, facts -> NextStep.of(withForce(facts))),
         NO_PROOF_IS_STORED(
                 "Rule 6",
-                1,
+                6,
                 facts -> NextStep.of(facts) instanceof Step.Store store
                                 && store.record().state() == GroupRecord.State.LEFT
                         ? new Step.Rest()
