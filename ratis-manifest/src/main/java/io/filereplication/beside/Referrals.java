@@ -4,7 +4,6 @@ import io.filereplication.beside.Referral.View;
 import io.filereplication.client.AdminClient;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.membership.GroupMembers;
-import io.filereplication.setup.AdminInterceptor;
 import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.status.StatusMessages;
 import io.filereplication.time.Deadline;
@@ -30,14 +29,18 @@ import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.RaftRpcReplyProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.SetConfigurationRequestProto;
+import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
 import org.apache.ratis.protocol.GroupInfoReply;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.exceptions.TimeoutIOException;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.thirdparty.io.grpc.Status;
 import org.apache.ratis.util.ProtoUtils;
 import org.jspecify.annotations.Nullable;
@@ -48,7 +51,7 @@ import org.jspecify.annotations.Nullable;
  * with an id that is derived from the file group's, so older releases and servers without the plugin reply without
  * harm. docs/internals/protocol.md has the messages.
  */
-public record Referrals(RaftProperties properties, Receiver receiver) implements AdminInterceptor {
+public record Referrals(RaftProperties properties, Receiver receiver) implements ServerInterceptor {
     /** The text of a referral in place of a record. */
     private static final String DECLINED = "declined";
 
@@ -212,13 +215,20 @@ public record Referrals(RaftProperties properties, Receiver receiver) implements
     }
 
     @Override
-    public Object interceptReply(Object reply) {
-        return reply instanceof GroupListReplyProto list ? withReferralId(list) : reply;
-    }
-
-    @Override
-    public <Q, R> ServerCall.Listener<Q> interceptRequests(ServerCall<Q, R> call, ServerCall.Listener<Q> ratis) {
-        return new Requests<>(call, ratis);
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        if (!AdminProtocolServiceGrpc.SERVICE_NAME.equals(
+                call.getMethodDescriptor().getServiceName())) {
+            return handler.startCall(call, headers);
+        }
+        ServerCall<Q, R> replies = new SimpleForwardingServerCall<>(call) {
+            @Override
+            @SuppressWarnings("unchecked") // The reply keeps its type.
+            public void sendMessage(R reply) {
+                super.sendMessage(reply instanceof GroupListReplyProto list ? (R) withReferralId(list) : reply);
+            }
+        };
+        return new Requests<>(call, handler.startCall(replies, headers));
     }
 
     private GroupListReplyProto withReferralId(GroupListReplyProto list) {

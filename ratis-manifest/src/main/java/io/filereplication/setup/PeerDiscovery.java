@@ -10,11 +10,16 @@ import java.util.function.Consumer;
 import org.apache.ratis.proto.RaftProtos.GroupInfoReplyProto;
 import org.apache.ratis.proto.RaftProtos.GroupListRequestProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerProto;
+import org.apache.ratis.proto.grpc.AdminProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.util.ProtoUtils;
 
 /**
@@ -31,7 +36,7 @@ import org.apache.ratis.util.ProtoUtils;
  * @param onInvited gets the id of the inviting group, or an id of no group after an ordinary request. Must not block
  */
 public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<RaftGroupId> onInvited)
-        implements AdminInterceptor {
+        implements ServerInterceptor {
 
     /** Requests the data stream address of {@code peer} at its Raft address. Blocks. */
     public static String requestAddress(AdminClient admin, RaftPeer peer) throws IOException {
@@ -75,13 +80,20 @@ public record PeerDiscovery(LocalServer local, AddressBook addresses, Consumer<R
     }
 
     @Override
-    public Object interceptReply(Object reply) {
-        return reply instanceof GroupInfoReplyProto info ? withAddress(info) : reply;
-    }
-
-    @Override
-    public <Q, R> ServerCall.Listener<Q> interceptRequests(ServerCall<Q, R> call, ServerCall.Listener<Q> ratis) {
-        return new SimpleForwardingServerCallListener<>(ratis) {
+    public <Q, R> ServerCall.Listener<Q> interceptCall(
+            ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> handler) {
+        if (!AdminProtocolServiceGrpc.SERVICE_NAME.equals(
+                call.getMethodDescriptor().getServiceName())) {
+            return handler.startCall(call, headers);
+        }
+        ServerCall<Q, R> replies = new SimpleForwardingServerCall<>(call) {
+            @Override
+            @SuppressWarnings("unchecked") // The reply keeps its type.
+            public void sendMessage(R reply) {
+                super.sendMessage(reply instanceof GroupInfoReplyProto info ? (R) withAddress(info) : reply);
+            }
+        };
+        return new SimpleForwardingServerCallListener<>(handler.startCall(replies, headers)) {
             @Override
             public void onMessage(Q request) {
                 if (request instanceof GroupListRequestProto list) {
