@@ -93,6 +93,9 @@ public final class MemberConnections implements AutoCloseable {
     /** The least time between two attempts to connect to a server that is down. */
     private static final Duration RECONNECT_INTERVAL = Duration.ofMillis(250);
 
+    /** Limits the wait for gRPC to forget a failed attempt. */
+    private static final Duration RESET_TIMEOUT = Duration.ofSeconds(3);
+
     private static final int MAX_IDLE_STREAMS = 8;
 
     private static final int LARGE_REQUEST_BYTES = 8_192;
@@ -235,6 +238,21 @@ public final class MemberConnections implements AutoCloseable {
         closeUnused();
     }
 
+    /**
+     * Runs {@code then} once the channel has left its failed state. If another thread is active in the channel,
+     * {@code enterIdle} only queues a task, and a request would still get the old failure.
+     */
+    static void forgetFailure(ManagedChannel channel, Runnable then) {
+        if (channel.getState(false) != ConnectivityState.TRANSIENT_FAILURE) {
+            then.run();
+            return;
+        }
+        CompletableFuture<Void> left = new CompletableFuture<>();
+        channel.notifyWhenStateChanged(ConnectivityState.TRANSIENT_FAILURE, () -> left.complete(null));
+        channel.enterIdle();
+        var unused = Timeouts.failAfter(RESET_TIMEOUT, left).whenComplete((done, late) -> then.run());
+    }
+
     /** A request that an interceptor sends must not be cancelled with the intercepted call. */
     private static <Q, R> ClientCall<Q, R> newCall(ManagedChannel channel, MethodDescriptor<Q, R> method) {
         Context outer = Context.ROOT.attach();
@@ -312,16 +330,14 @@ public final class MemberConnections implements AutoCloseable {
                 plannedAttempt = attempt;
                 pause = Duration.ofNanos(nextAttemptNanos - time.nanoTime());
             }
-            Timeouts.after(pause).execute(() -> {
-                if (channel.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-                    channel.enterIdle();
-                }
-                synchronized (this) {
-                    plannedAttempt = null;
-                    nextAttemptNanos = time.nanoTime() + RECONNECT_INTERVAL.toNanos();
-                }
-                attempt.complete(null);
-            });
+            Timeouts.after(pause)
+                    .execute(() -> forgetFailure(channel, () -> {
+                        synchronized (this) {
+                            plannedAttempt = null;
+                            nextAttemptNanos = time.nanoTime() + RECONNECT_INTERVAL.toNanos();
+                        }
+                        attempt.complete(null);
+                    }));
             return attempt;
         }
 

@@ -46,12 +46,15 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.Attributes;
+import org.apache.ratis.thirdparty.io.grpc.ConnectivityState;
 import org.apache.ratis.thirdparty.io.grpc.Context;
+import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
 import org.apache.ratis.thirdparty.io.grpc.ServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
 import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
 import org.apache.ratis.thirdparty.io.grpc.ServerTransportFilter;
+import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyServerBuilder;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.AfterEach;
@@ -222,6 +225,25 @@ class MemberConnectionsTest {
         startServer();
 
         assertThat(admin.list(peer)).containsExactly(GROUP);
+    }
+
+    @Test
+    void aRequestWaitsUntilABusyChannelHasForgottenItsFailure() throws Exception {
+        ManagedChannel channel = NettyChannelBuilder.forAddress("127.0.0.1", port)
+                .usePlaintext()
+                .directExecutor()
+                .build();
+        closer.add(channel::shutdownNow);
+        await().atMost(Duration.ofMillis(LONG_MILLIS))
+                .until(() -> channel.getState(true) == ConnectivityState.TRANSIENT_FAILURE);
+        CompletableFuture<ConnectivityState> atRequest = new CompletableFuture<>();
+
+        // The channel is busy while it runs this callback.
+        channel.notifyWhenStateChanged(
+                ConnectivityState.READY,
+                () -> MemberConnections.forgetFailure(channel, () -> atRequest.complete(channel.getState(false))));
+
+        assertThat(atRequest.get(LONG_MILLIS, TimeUnit.MILLISECONDS)).isEqualTo(ConnectivityState.IDLE);
     }
 
     @Test
