@@ -238,6 +238,23 @@ final class SuccessionTest {
     }
 
     @Test
+    void aVoterThatRepliesOnlyToHeartbeatsIsDoubtedButItsPortIsNotBlocked() {
+        start(3);
+        Reachability reachability = nodes.get(1).reachability;
+        block(1, 2, Port.RAFT);
+        for (int round = 0; round < 10; round++) {
+            reachability.onHeartbeat(id(2));
+            reachability.probe(true);
+        }
+        assertThat(reachability.noLongerReplying()).containsExactly(id(2));
+        assertThat(reachability.report().raftBlocked()).isEmpty();
+
+        blocked.clear();
+        reachability.probe(true);
+        assertThat(reachability.noLongerReplying()).isEmpty();
+    }
+
+    @Test
     void entriesThatWaitForDisksCauseNoElection() {
         start(3);
         withPendingEntries.add(1);
