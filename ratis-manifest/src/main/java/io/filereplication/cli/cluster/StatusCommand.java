@@ -24,7 +24,8 @@ import picocli.CommandLine.Option;
             "TRASH is the size of the deleted and replaced files that a member can restore, and the age of the oldest one.",
             "A member reports failing writes after 10 to 20 s, and only while clients write to it.",
             "In JSON, writable and spare_voters replace the first line; during a membership change, only"
-                    + " the new voters count. group_id is the UUID that a program needs to join the group."
+                    + " the new voters count. writable is null if late replies leave it open."
+                    + " group_id is the UUID that a program needs to join the group."
                     + " problem_details has the code, facts, sentence and runbook anchor of each problem, and trash"
                     + " has files, size_bytes, oldest_age_ms, max_bytes and early_files."
         })

@@ -152,7 +152,7 @@ public record StatusOutput(
                 .put("members", members)
                 .put("group", name.isEmpty() ? null : name)
                 .put("group_id", groupId.isEmpty() ? null : groupId)
-                .put("writable", writes == null ? null : writes.goesOn())
+                .put("writable", (writes == null || writes.isUnknown()) ? null : writes.goesOn())
                 .put("spare_voters", writes == null ? null : writes.spareVoters());
     }
 

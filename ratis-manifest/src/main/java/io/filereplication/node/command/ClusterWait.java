@@ -85,7 +85,8 @@ final class ClusterWait {
                 group.members().nodes(MEMBER_TIMEOUT).get();
         Set<NodeId> strangers =
                 replies.keySet().stream().filter(group::hasOtherHistory).collect(Collectors.toSet());
-        GroupOverview group = new GroupOverview(replies, strangers, -1);
+        Set<NodeId> slow = group.members().slow();
+        GroupOverview group = new GroupOverview(replies, strangers, slow, -1);
         List<NodeId> silent = here.members().stream()
                 .filter(member -> !member.isListener() && !group.nodes().containsKey(member.id()))
                 .map(NodeStatus.Member::id)
@@ -115,6 +116,7 @@ final class ClusterWait {
             return what;
         }
         String names = silent.stream().map(NodeId::value).collect(Collectors.joining(", "));
-        return what + ": " + names + (silent.size() == 1 ? " does" : " do") + " not answer";
+        return what + ": " + names + (silent.size() == 1 ? " does" : " do") + " not answer"
+                + (writes.slow() > 0 ? " in time" : "");
     }
 }

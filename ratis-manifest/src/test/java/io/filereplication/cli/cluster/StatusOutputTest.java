@@ -196,6 +196,7 @@ class StatusOutputTest {
         assertThat(group.lines(false))
                 .contains("Group sales: may be writable; too few voters have replied in time")
                 .anyMatch(line -> line.startsWith("n2 does not answer in time, although other messages"));
+        assertThat(group.lines(true)).singleElement().asString().contains("\"writable\":null");
         assertThat(group.group().isHealthy()).isFalse();
     }
 

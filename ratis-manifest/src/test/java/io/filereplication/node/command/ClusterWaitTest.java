@@ -29,6 +29,12 @@ class ClusterWaitTest {
         assertThat(ClusterWait.reason(replying(3), List.of(), false, true)).isEqualTo("Waiting for a leader");
     }
 
+    @Test
+    void aVoterWhoseBytesArriveIsOnlyLate() {
+        assertThat(ClusterWait.reason(new WriteOutlook(3, 2, 2, List.of(), 1), List.of(N3), true, false))
+                .endsWith(": n3 does not answer in time");
+    }
+
     private static WriteOutlook replying(int voters) {
         return new WriteOutlook(3, voters, voters, List.of(), 0);
     }
