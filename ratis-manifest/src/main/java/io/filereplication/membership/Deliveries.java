@@ -72,8 +72,10 @@ public final class Deliveries {
      *
      * @param waiting the members for which entries wait, each with the last index that it has confirmed
      * @param heard the members that have just replied to a small message
+     * @param unconnected the followers that reply only on Raft's open connections. TLS handshakes may be too large for
+     *     their link, so that they can neither propose entries nor report that. Their confirmations prove nothing
      */
-    public void update(Map<NodeId, Long> waiting, Set<NodeId> heard, boolean isLinkFull) {
+    public void update(Map<NodeId, Long> waiting, Set<NodeId> heard, Set<NodeId> unconnected, boolean isLinkFull) {
         List<Runnable> requests = new ArrayList<>();
         synchronized (this) {
             deliveries.values().removeIf(delivery -> delivery.silentRounds >= MAX_SILENT_ROUNDS);
@@ -83,6 +85,7 @@ public final class Deliveries {
                 watched.addAll(heard);
             }
             watched.addAll(waiting.keySet());
+            watched.addAll(unconnected);
             deliveries.keySet().retainAll(watched);
             watched.forEach(member -> deliveries.computeIfAbsent(member, first -> new Delivery()));
             deliveries.forEach((member, delivery) -> {
@@ -90,7 +93,10 @@ public final class Deliveries {
                     delivery.silentRounds++;
                     return;
                 }
-                countRound(delivery, waiting.getOrDefault(member, delivery.confirmed), isLinkFull);
+                long confirmed = unconnected.contains(member)
+                        ? delivery.confirmed
+                        : waiting.getOrDefault(member, delivery.confirmed);
+                countRound(delivery, confirmed, isLinkFull);
                 if (delivery.waitingRounds > 0
                         && waiting.containsKey(member)
                         && delivery.requestsInFlight.add(arrivalsRequest)) {

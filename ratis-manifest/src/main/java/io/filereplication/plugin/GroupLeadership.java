@@ -171,7 +171,8 @@ final class GroupLeadership implements Succession.Raft {
     private void watchDeliveries(RaftServer.Division division) {
         Map<NodeId, Long> followers = followers(division);
         Set<NodeId> heard = new HashSet<>(reachability.replying());
-        Set<NodeId> doubted = reachability.noLongerReplying();
+        Set<NodeId> unconnected = new HashSet<>(reachability.noLongerReplying());
+        unconnected.retainAll(followers.keySet());
         followers.forEach((id, written) -> {
             if (written != SILENT) {
                 heard.add(id);
@@ -181,14 +182,12 @@ final class GroupLeadership implements Succession.Raft {
         RaftPeerId leader = division.getInfo().getLeaderId();
         if (division.getInfo().isLeader()) {
             long flushed = division.getRaftLog().getFlushIndex();
-            // If only heartbeats pass, TLS handshakes may be too large. The follower then cannot propose entries, and
-            // cannot report that either.
-            followers.entrySet().removeIf(each -> each.getValue() >= flushed && !doubted.contains(each.getKey()));
+            followers.values().removeIf(written -> written >= flushed);
             receivers = followers;
         } else if (leader != null) {
             receivers = writerWait.get().toSeconds() > 0 ? Map.of(RaftIds.nodeId(leader), SILENT) : Map.of();
         }
-        deliveries.update(receivers, heard, reachability.isLinkFull());
+        deliveries.update(receivers, heard, unconnected, reachability.isLinkFull());
         reachability.setEntriesBlocked(deliveries.blocked());
     }
 

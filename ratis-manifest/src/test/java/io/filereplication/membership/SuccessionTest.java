@@ -78,7 +78,10 @@ final class SuccessionTest {
         void watchDeliveries() {
             Set<NodeId> waiting = withPendingEntries.contains(self) ? others() : Set.of();
             deliveries.update(
-                    waiting.stream().collect(Collectors.toMap(id -> id, id -> 7L)), reachability.replying(), false);
+                    waiting.stream().collect(Collectors.toMap(id -> id, id -> 7L)),
+                    reachability.replying(),
+                    Set.of(),
+                    false);
             reachability.setEntriesBlocked(deliveries.blocked());
         }
 
@@ -232,7 +235,7 @@ final class SuccessionTest {
         dropEntries(1, 2, 3);
         Deliveries deliveries = nodes.get(1).deliveries;
         for (int round = 0; round < 25; round++) {
-            deliveries.update(Map.of(id(2), 7L), Set.of(id(2), id(3)), false);
+            deliveries.update(Map.of(id(2), 7L), Set.of(id(2), id(3)), Set.of(), false);
         }
         assertThat(deliveries.blocked()).containsExactlyInAnyOrder(id(2), id(3));
     }
@@ -252,6 +255,20 @@ final class SuccessionTest {
         blocked.clear();
         reachability.probe(true);
         assertThat(reachability.noLongerReplying()).isEmpty();
+    }
+
+    @Test
+    void confirmationsDoNotHideAVoterToWhichNoNewConnectionWorks() {
+        start(3);
+        dropEntries(1, 2, 3);
+        Deliveries deliveries = nodes.get(1).deliveries;
+
+        for (long index = 0; index < 10; index++) {
+            assertThat(deliveries.blocked()).isEmpty();
+            deliveries.update(Map.of(id(2), index, id(3), index), Set.of(id(2), id(3)), Set.of(id(2)), false);
+        }
+
+        assertThat(deliveries.blocked()).containsExactly(id(2));
     }
 
     @Test
