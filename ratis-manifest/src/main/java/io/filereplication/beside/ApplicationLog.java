@@ -7,6 +7,7 @@ import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.UnaryOperator;
@@ -31,11 +32,27 @@ import org.jspecify.annotations.Nullable;
  */
 public record ApplicationLog(
         boolean isNew, GroupMembers initial, List<Configuration> configurations, boolean isCaughtUp) {
+    /** Limits the size of a record. */
+    private static final int MAX_CHANGES = 32;
 
     /** {@code servers} are the voters and listeners, including the old ones during a change. */
     public record Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers) {
         boolean has(RaftPeerId server) {
             return servers.stream().anyMatch(peer -> peer.getId().equals(server));
+        }
+
+        /** Is stored, so it must stay the same in all releases. */
+        private int fingerprint() {
+            return (sortedIds(voters) + " of " + sortedIds(servers)).hashCode();
+        }
+
+        private static String sortedIds(List<RaftPeer> peers) {
+            return peers.stream().map(peer -> peer.getId().toString()).distinct().sorted().collect(Collectors.joining(","));
+        }
+
+        private boolean agreesWith(NavigableMap<Long, Integer> changes) {
+            Map.Entry<Long, Integer> change = changes.floorEntry(index);
+            return change == null || change.getValue() == fingerprint();
         }
     }
 
@@ -123,6 +140,36 @@ public record ApplicationLog(
                 .dropWhile(each -> !each.has(self))
                 .dropWhile(each -> each.has(self))
                 .anyMatch(each -> each.has(self));
+    }
+
+    /** The fingerprints of the newest changes of members, by log index. An election only repeats the last one. */
+    NavigableMap<Long, Integer> changes() {
+        NavigableMap<Long, Integer> changes = new TreeMap<>();
+        for (Configuration each : configurations) {
+            if (changes.isEmpty() || changes.lastEntry().getValue() != each.fingerprint()) {
+                changes.put(each.index(), each.fingerprint());
+            }
+            if (changes.size() > MAX_CHANGES) {
+                changes.pollFirstEntry();
+            }
+        }
+        return changes;
+    }
+
+    /**
+     * Returns true if this log is only the beginning of an earlier one. A server that is added again gets those entries
+     * first, and has no others if the addition is aborted.
+     *
+     * @param earlier the {@link #changes} of the log that {@code self} had before
+     */
+    boolean endsBefore(RaftPeerId self, NavigableMap<Long, Integer> earlier) {
+        if (configurations.isEmpty() || isCaughtUp || Trail.ids(initial.voters()).contains(self)) {
+            return false;
+        }
+        long end = configurations.get(configurations.size() - 1).index();
+        return earlier.floorKey(end) != null
+                && earlier.higherKey(end) != null
+                && configurations.stream().allMatch(each -> each.agreesWith(earlier));
     }
 
     /** Returns true if the only membership of {@code self} ends with the voters that it knew before it had this log. */

@@ -151,7 +151,10 @@ final class Departure {
         return facts.requests().contains(Facts.Request.FORCE) ? Optional.empty() : possibleSplit(facts, survey);
     }
 
-    /** Release 0.7.0 may have given the group that has moved away the files of an earlier one. Returns a clause. */
+    /**
+     * The group that has moved away may have begun another history, because release 0.7.0 has given it the files of an
+     * earlier group, or because this server has mistaken its own files for earlier ones. Returns a clause.
+     */
     static Optional<String> possibleSplit(Facts facts, Survey survey) {
         List<RaftPeer> other = survey.servers(reply -> reply.hasApplication() && facts.isForeign(reply));
         return other.isEmpty() || facts.local().stored() != LocalGroup.Stored.LOG || wasLastMember(facts)
@@ -160,9 +163,10 @@ final class Departure {
                         + ". Unless it was deleted meanwhile, this server may have the only copy of its files");
     }
 
+    /** Without confirmed files, the last voters may come from a log that ends in the middle of a replay. */
     private static boolean wasLastMember(Facts facts) {
         Set<RaftPeerId> last = facts.record().trail().lastVoters();
-        return last != null && last.contains(facts.self());
+        return facts.record().ownsFiles() && last != null && last.contains(facts.self());
     }
 
     /**

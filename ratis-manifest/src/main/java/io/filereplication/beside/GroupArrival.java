@@ -121,6 +121,9 @@ final class GroupArrival {
         if (record.origin().isUnchecked() && record.history() == null && stored == LocalGroup.Stored.LOG) {
             return Optional.empty(); // No witness can tell if this log has the votes of the group's bootstrap.
         }
+        if (facts.isLeaving() && record.ownsFiles() && record.history() != null) {
+            return Optional.empty(); // Another history may be that of a later group with this id.
+        }
         // A member without a log only expects a history, which a recovery on a former member may have replaced.
         Optional<UUID> expected = historyAt(Referral::runsApplication)
                 .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));

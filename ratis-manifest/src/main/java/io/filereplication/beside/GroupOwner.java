@@ -30,7 +30,7 @@ public final class GroupOwner implements AutoCloseable {
     private final Scheduler workers;
     private final SerialExecutor owner;
     private final Function<Facts, Step> rules;
-    /** Only the owner changes this map. A group that rests is not in it. */
+    /** Only the owner removes a group from this map, when that group rests. */
     private final Map<RaftGroupId, OwnedGroup> groups = new ConcurrentHashMap<>();
 
     /** Each element fails the result of one request that is still open. */
@@ -82,6 +82,7 @@ public final class GroupOwner implements AutoCloseable {
 
     /** The files may need this server again. {@code voters} have the application's group. */
     public void recall(LocalGroup resting, List<RaftPeer> voters) {
+        var unused = groupOf(resting); // A server that is closed right after its start must find the group.
         owner.execute(() -> groupOf(resting).recall(voters));
     }
 

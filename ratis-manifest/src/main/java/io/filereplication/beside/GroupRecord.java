@@ -1,7 +1,5 @@
 package io.filereplication.beside;
 
-import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -104,7 +102,7 @@ public record GroupRecord(
 
     /** The next group with this id does not get these files, even on their last members. */
     GroupRecord withoutReturn() {
-        return with(trail.withLastVoters(List.of())).with(origin.withoutReturn());
+        return with(trail.endingWithoutLog(Set.of())).with(origin.withoutReturn());
     }
 
     /**
@@ -129,7 +127,7 @@ public record GroupRecord(
             return next;
         }
         if (own != null && own.phase() == Replica.Phase.SETTLED && Replica.hasReached(files, Replica.Phase.SETTLED)) {
-            next = next.with(new Trail(own.index(), Map.of(), Set.of(), Set.of()))
+            next = next.with(Trail.since(own.index()))
                     .with(next.origin.withoutReturn())
                     .updated(self, local.log(), false);
         } else if (survey != null && history != null && state == State.SERVING) {
@@ -146,7 +144,7 @@ public record GroupRecord(
 
     /** Adds everything that the log of the application's group shows. */
     GroupRecord updated(RaftPeerId self, @Nullable ApplicationLog log, boolean isRemoved) {
-        if (log == null || (isRemoved && !hasBecomeMember(self, log))) {
+        if (log == null || log.endsBefore(self, trail.changes()) || (isRemoved && !hasBecomeMember(self, log))) {
             return this;
         }
         GroupRecord next = origin.isUndecided() ? checked(self, log, isRemoved) : this;
@@ -154,7 +152,7 @@ public record GroupRecord(
             return next;
         }
         Trail seen = next.trail.with(log.fellowsOf(self, next.trail.index()));
-        return next.with(log.configurations().isEmpty() ? seen : seen.withLastVoters(log.lastVoters()))
+        return next.with(log.configurations().isEmpty() ? seen : seen.endingWith(log))
                 .with(next.originIn(self, log));
     }
 

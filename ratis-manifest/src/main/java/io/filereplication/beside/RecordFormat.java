@@ -14,9 +14,11 @@ import java.nio.file.Path;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Properties;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import org.apache.ratis.protocol.RaftGroupId;
@@ -37,6 +39,7 @@ import org.slf4j.LoggerFactory;
  * confirmed=true
  * history=0b6e2f6c-6f4f-4f0e-9d5b-0c5a3c1f7e21
  * last.n1=
+ * change.17=1862435083
  * </pre>
  *
  * <p>Release 0.7.0 knows only the first four keys, and drops the others when it writes the file. It also reads the
@@ -48,6 +51,7 @@ public final class RecordFormat {
     private static final String ADMIN = "admin.";
     private static final String FORMER = "former.";
     private static final String LAST = "last.";
+    private static final String CHANGE = "change.";
     private static final String FOUNDER = "founder.";
     private static final String CONFIRMED = "confirmed";
     private static final String JOINED = "joined";
@@ -98,7 +102,7 @@ public final class RecordFormat {
 
     /** An earlier release uses each log that it has, so its files count as confirmed. */
     static GroupRecord ofEarlierRelease(Collection<RaftPeer> servers, boolean hasFiles, @Nullable UUID history) {
-        Trail trail = new Trail(-1, Map.of(), Set.of(), null).with(servers);
+        Trail trail = Trail.EMPTY.endingWithoutLog(null).with(servers);
         return new GroupRecord(State.UNUSED, trail, history, hasFiles, Origin.UNKNOWN);
     }
 
@@ -131,7 +135,8 @@ public final class RecordFormat {
                         Long.parseLong(stored.getProperty("index", "")),
                         addresses,
                         ids(stored, FORMER),
-                        knowsLast ? ids(stored, LAST) : null),
+                        knowsLast ? ids(stored, LAST) : null,
+ changes(stored)),
                 history == null ? null : UUID.fromString(history),
                 stored.containsKey(CONFIRMED) ? flag(stored, CONFIRMED) : hasFiles,
                 new Origin(
@@ -152,6 +157,16 @@ public final class RecordFormat {
                 .collect(Collectors.toSet());
     }
 
+    private static NavigableMap<Long, Integer> changes(Properties stored) {
+        NavigableMap<Long, Integer> changes = new TreeMap<>();
+        for (String key : stored.stringPropertyNames()) {
+            if (key.startsWith(CHANGE)) {
+                changes.put(Long.parseLong(key.substring(CHANGE.length())), Integer.parseInt(stored.getProperty(key, "")));
+            }
+        }
+        return changes;
+    }
+
     private static Properties toProperties(GroupRecord record) {
         Properties stored = new Properties();
         Trail trail = record.trail();
@@ -170,6 +185,7 @@ public final class RecordFormat {
         setFlag(stored, "returns", record.origin().returns());
         setFlag(stored, "last-unknown", trail.lastVoters() == null);
         setIds(stored, LAST, Objects.requireNonNullElse(trail.lastVoters(), Set.of()));
+        trail.changes().forEach((index, fingerprint) -> stored.setProperty(CHANGE + index, fingerprint.toString()));
         setIds(stored, FORMER, trail.former());
         setIds(stored, FOUNDER, record.origin().founders());
         return stored;

@@ -1,10 +1,12 @@
 package io.filereplication.beside;
 
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Collectors;
@@ -18,13 +20,15 @@ import org.jspecify.annotations.Nullable;
  * @param index the log index of the oldest configuration of the application's group whose members still matter
  * @param former the servers that are known only from an earlier group with the same id
  * @param lastVoters the last known voters of the application's group; null if release 0.7.0 or older has stored this
+ * @param changes the {@link ApplicationLog#changes} of the log that had those voters
  */
 record Trail(
         long index,
         Map<RaftPeerId, Address> addresses,
         Set<RaftPeerId> former,
-        @Nullable Set<RaftPeerId> lastVoters) {
-    static final Trail EMPTY = new Trail(-1, Map.of(), Set.of(), Set.of());
+        @Nullable Set<RaftPeerId> lastVoters,
+        NavigableMap<Long, Integer> changes) {
+    static final Trail EMPTY = since(-1);
 
     /** Unlike {@link RaftPeer#equals}, this record compares the addresses. A missing address is empty. */
     record Address(String raft, String admin) {
@@ -33,6 +37,11 @@ record Trail(
                     Objects.requireNonNullElse(server.getAddress(), ""),
                     Objects.requireNonNullElse(server.getAdminAddress(), ""));
         }
+    }
+
+    /** A trail that has no servers yet. */
+    static Trail since(long index) {
+        return new Trail(index, Map.of(), Set.of(), Set.of(), Collections.emptyNavigableMap());
     }
 
     static Set<RaftPeerId> ids(Collection<RaftPeer> servers) {
@@ -61,7 +70,7 @@ record Trail(
             more.put(server.getId(), Address.of(server));
             fewer.remove(server.getId());
         }
-        return new Trail(index, more, fewer, lastVoters);
+        return new Trail(index, more, fewer, lastVoters, changes);
     }
 
     /** Like {@link #with}, but keeps the known addresses, which are more reliable than those from other servers. */
@@ -71,29 +80,34 @@ record Trail(
                 .toList());
     }
 
-    Trail withLastVoters(Collection<RaftPeer> voters) {
-        return new Trail(index, addresses, former, ids(voters));
+    Trail endingWith(ApplicationLog log) {
+        return new Trail(index, addresses, former, ids(log.lastVoters()), log.changes());
+    }
+
+    /** {@code voters} is null if the last voters are unknown, and empty if no group can continue this one. */
+    Trail endingWithoutLog(@Nullable Set<RaftPeerId> voters) {
+        return new Trail(index, addresses, former, voters, Collections.emptyNavigableMap());
     }
 
     /** The stored index means nothing in a new log of the application's group. */
     Trail inNewLog() {
-        return new Trail(-1, addresses, former, lastVoters);
+        return new Trail(-1, addresses, former, lastVoters, changes);
     }
 
     /** Makes all servers former ones. */
     Trail ofEarlierGroup() {
-        return new Trail(-1, addresses, Set.copyOf(addresses.keySet()), Set.of());
+        return new Trail(-1, addresses, Set.copyOf(addresses.keySet()), Set.of(), Collections.emptyNavigableMap());
     }
 
     /** The former servers belong to this group after all. */
     Trail withFormer() {
-        return new Trail(index, addresses, Set.of(), lastVoters);
+        return new Trail(index, addresses, Set.of(), lastVoters, changes);
     }
 
     Trail withoutFormer() {
         Map<RaftPeerId, Address> fewer = new LinkedHashMap<>(addresses);
         fewer.keySet().removeAll(former);
-        return new Trail(index, fewer, Set.of(), lastVoters);
+        return new Trail(index, fewer, Set.of(), lastVoters, changes);
     }
 
     /** Returns true if a group that begins with these voters is the deleted group on its last members. */

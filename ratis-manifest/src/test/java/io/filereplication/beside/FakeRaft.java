@@ -363,6 +363,20 @@ final class FakeRaft {
         }
     }
 
+    /** Gives a member without a log the committed entries up to a random index, unless either server is down. */
+    void sendPartOfLog(RaftPeer from, RaftPeer to) {
+        Member sender = members.get(from);
+        Member receiver = members.get(to);
+        if (sender != null && receiver != null && sender.log.committed != null) {
+            receiver.log.term = sender.log.term;
+            receiver.log.start = sender.log.start;
+            receiver.knownFrom = sender.log.start;
+            receiver.heardMillis = time.millis();
+            receiver.log.last = sender.log.committed.at(random.nextLong(sender.log.start, sender.log.committed.index + 1));
+            receiver.log.committed = receiver.log.last;
+        }
+    }
+
     void tick() {
         for (Member member : members.values()) {
             if (!member.isClosed) {

@@ -30,6 +30,8 @@ final class GroupSimulation {
     private final FakeCluster cluster;
     private final SplittableRandom random;
     private final boolean waitsAtClose;
+    /** True if the program often tries to undo a move, and gives up while the former member replays the log. */
+    private final boolean abortsReplays;
     /** The last members of the group, while it is deleted. */
     private GroupMembers last = NOBODY;
     /** The last voters of each earlier group whose files may still exist. */
@@ -54,6 +56,7 @@ final class GroupSimulation {
         this.random = new SplittableRandom(seed);
         this.cluster = new FakeCluster(random, rules);
         this.waitsAtClose = waitsAtClose;
+        this.abortsReplays = seed % 5 == 3;
         cluster.servers.get(0).isEarlierRelease = seed % 10 == 0;
     }
 
@@ -82,6 +85,10 @@ final class GroupSimulation {
             FakeServer from = cluster.server(oneOf(voters));
             join(oneOf(others), false);
             leave(from);
+            if (abortsReplays && random.nextBoolean()) {
+                abortJoin(from);
+                removeRestartedGroups();
+            }
             if (random.nextInt(5) == 0 && servers(any -> true).size() > 3) {
                 close(from);
             } else if (random.nextInt(4) == 0) {
@@ -206,8 +213,13 @@ final class GroupSimulation {
         cluster.trace("program", "adds the group to " + server + ", and removes it again");
         deleteDirectory(server);
         add(server, NOBODY);
+        if (abortsReplays) {
+            cluster.application.sendPartOfLog(oneOf(cluster.layout.voters()), server.peer);
+        }
         cluster.time.pass(Duration.ofMillis(random.nextInt(500)));
-        remove(server, random.nextBoolean());
+        // At its next start, a server that is the only voter of its log would split the program's own group.
+        FakeRaft.Entry end = server.applicationLog.last;
+        remove(server, random.nextBoolean() && (end == null || !end.members.isQuorum(server.peer::equals)));
         if (random.nextBoolean()) {
             server.stop();
             server.start();

@@ -6,8 +6,10 @@ import io.filereplication.membership.GroupMembers;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SplittableRandom;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
@@ -214,6 +216,39 @@ class InterruptedArrivalTest {
         assertServesGroup(n2);
     }
 
+    /** The index is that of the entry that adds n1, or of the one that has only n1, or of the one that adds n2. */
+    @ParameterizedTest
+    @ValueSource(ints = {1, 4, 6})
+    void theOnlyCopySurvivesAnAdditionThatIsAbortedInTheMiddleOfTheLog(int index) {
+        inheritOnlyCopy(n1, n3);
+        moveWithoutFiles(n1, n2);
+
+        abortReplay(n1, n2, index);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void deleteFilesKeepsALogThatTheServerMayHaveMistakenForAnEarlierOne() {
+        inheritOnlyCopy(n1, n3);
+        moveWithoutFiles(n1, n2);
+        n1.stop();
+        n1.stored = n1.stored.with(n1.stored.trail().endingWithoutLog(null)); // as release 0.7.0 stores it
+        n1.start();
+        abortReplay(n1, n2, 4);
+        n1.stop();
+        resume(n2);
+        n2.owner.allowBootstrap(FakeCluster.ID);
+        await(() -> cluster.put(n2));
+        n1.start();
+
+        CompletableFuture<Optional<String>> reasonToKeep = n1.owner.delete(n1.new Group(false), false, () -> true);
+
+        await(reasonToKeep::isDone);
+        assertThat(reasonToKeep.join()).get().asString().contains("may have the only copy");
+    }
+
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void anAbortedAdditionOfAFormerMemberWithoutFilesDoesNotBlockTheBootstrap(boolean hasBegun) {
@@ -315,6 +350,41 @@ class InterruptedArrivalTest {
     }
 
     @Test
+    void aServerWithoutALogDoesNotLinkItsDeletedGroupToALaterOne() {
+        create(n1, n3);
+        assertServesGroup(n1);
+        UUID earlier = n1.stored.history();
+        add(n2, voters());
+        stalled.addAll(Set.of(n1.peer.getId(), n3.peer.getId()));
+        configure(n1, n2, n3);
+        await(() -> n2.files() != null);
+        stalled.add(n2.peer.getId());
+        Stream.of(n1, n2, n3).forEach(this::remove);
+        cluster.acknowledged.clear();
+        cluster.allowed.clear();
+        stalled.remove(n3.peer.getId());
+        create(n3);
+        assertServesGroup(n3);
+
+        stalled.clear();
+        await(() -> n2.owner.ids().isEmpty() || !earlier.equals(n2.stored.history()));
+
+        assertThat(n2.stored.history()).isEqualTo(earlier);
+    }
+
+    @Test
+    void aServerThatIsClosedRightAfterItsStartWaitsForItsFiles() {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+        n1.stop();
+
+        n1.start();
+
+        assertThat(isMovingAway(n1, false)).isTrue();
+    }
+
+    @Test
     void failedRequestsDoNotEndTheWaitOfAClosingServerThatHasMissedItsRemoval() {
         create(n1, n2, n3);
         assertServesGroup(n1);
@@ -342,6 +412,27 @@ class InterruptedArrivalTest {
         add(to, voters());
         configure(to);
         remove(from);
+    }
+
+    /** The group begins on {@code founder}, which deletes its files after they have moved to {@code heir}. */
+    private void inheritOnlyCopy(FakeServer heir, FakeServer founder) {
+        create(founder);
+        assertServesGroup(founder);
+        add(heir, voters());
+        configure(founder, heir);
+        configure(heir);
+        remove(founder);
+        await(() -> founder.stored.state() == GroupRecord.State.LEFT);
+        await(founder.owner.delete(founder.new Group(false), false, () -> true)::isDone);
+        assertThat(founder.root).isNull();
+    }
+
+    /** Removes the group again when {@code server} has the log of {@code leader} up to {@code index}. */
+    private void abortReplay(FakeServer server, FakeServer leader, int index) {
+        add(server, voters());
+        server.applicationLog.last = leader.applicationLog.last.at(index);
+        server.applicationLog.committed = server.applicationLog.last;
+        remove(server);
     }
 
     private void resume(FakeServer... cutOff) {
