@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.UnaryOperator;
@@ -35,6 +36,13 @@ public record ApplicationLog(
     /** Limits the size of a record. */
     private static final int MAX_CHANGES = 32;
 
+    /** A log has no identity, so another group with the same changes at the same indexes looks the same. */
+    enum Match {
+        SAME,
+        DIFFERENT,
+        UNKNOWN
+    }
+
     /** {@code servers} are the voters and listeners, including the old ones during a change. */
     public record Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers) {
         boolean has(RaftPeerId server) {
@@ -47,12 +55,11 @@ public record ApplicationLog(
         }
 
         private static String sortedIds(List<RaftPeer> peers) {
-            return peers.stream().map(peer -> peer.getId().toString()).distinct().sorted().collect(Collectors.joining(","));
-        }
-
-        private boolean agreesWith(NavigableMap<Long, Integer> changes) {
-            Map.Entry<Long, Integer> change = changes.floorEntry(index);
-            return change == null || change.getValue() == fingerprint();
+            return peers.stream()
+                    .map(peer -> peer.getId().toString())
+                    .distinct()
+                    .sorted()
+                    .collect(Collectors.joining(","));
         }
     }
 
@@ -112,9 +119,7 @@ public record ApplicationLog(
 
     /** The voters of the newest configuration in the log. */
     List<RaftPeer> lastVoters() {
-        return configurations.isEmpty()
-                ? List.of()
-                : configurations.get(configurations.size() - 1).voters();
+        return configurations.isEmpty() ? List.of() : newest().voters();
     }
 
     /** The servers that were members together with {@code self} since {@code index}, and the newest members. */
@@ -142,34 +147,68 @@ public record ApplicationLog(
                 .anyMatch(each -> each.has(self));
     }
 
-    /** The fingerprints of the newest changes of members, by log index. An election only repeats the last one. */
-    NavigableMap<Long, Integer> changes() {
+    /** The fingerprints of the changes of members, by log index. An election only repeats the last one. */
+    private NavigableMap<Long, Integer> changes() {
         NavigableMap<Long, Integer> changes = new TreeMap<>();
         for (Configuration each : configurations) {
             if (changes.isEmpty() || changes.lastEntry().getValue() != each.fingerprint()) {
                 changes.put(each.index(), each.fingerprint());
             }
-            if (changes.size() > MAX_CHANGES) {
-                changes.pollFirstEntry();
-            }
         }
         return changes;
     }
 
+    /** The newest {@link #changes}. Those before a snapshot come from {@code known}, if this log continues them. */
+    NavigableMap<Long, Integer> changesAfter(NavigableMap<Long, Integer> known) {
+        NavigableMap<Long, Integer> changes = changes();
+        Map.Entry<Long, Integer> start = known.floorEntry(changes.firstKey());
+        if (start != null && start.getValue().equals(changes.firstEntry().getValue())) {
+            changes.pollFirstEntry();
+            changes.putAll(known.headMap(start.getKey(), true));
+        }
+        while (changes.size() > MAX_CHANGES) {
+            changes.pollFirstEntry();
+        }
+        return changes;
+    }
+
+    /** Compares this log with the {@link #changes} of an earlier one, at the indexes that both cover. */
+    Match match(NavigableMap<Long, Integer> earlier) {
+        if (configurations.isEmpty() || earlier.isEmpty()) {
+            return Match.UNKNOWN;
+        }
+        NavigableMap<Long, Integer> own = changes();
+        long first = Math.max(own.firstKey(), earlier.firstKey());
+        long last = Math.min(newest().index(), earlier.lastKey());
+        if (first > last) {
+            return Match.UNKNOWN;
+        }
+        return own.subMap(first, false, last, true).equals(earlier.subMap(first, false, last, true))
+                        && valueAt(first, own) == valueAt(first, earlier)
+                ? Match.SAME
+                : Match.DIFFERENT;
+    }
+
+    private static int valueAt(long index, NavigableMap<Long, Integer> changes) {
+        return Objects.requireNonNull(changes.floorEntry(index)).getValue();
+    }
+
     /**
-     * Returns true if this log is only the beginning of an earlier one. A server that is added again gets those entries
-     * first, and has no others if the addition is aborted.
-     *
-     * @param earlier the {@link #changes} of the log that {@code self} had before
+     * Returns true if this log only repeats a part of an earlier one, which has led to the removal of {@code self}. A
+     * server that is added again gets those entries first, and has no others if the addition is aborted.
      */
-    boolean endsBefore(RaftPeerId self, NavigableMap<Long, Integer> earlier) {
-        if (configurations.isEmpty() || isCaughtUp || Trail.ids(initial.voters()).contains(self)) {
+    boolean isReplayOf(NavigableMap<Long, Integer> earlier, RaftPeerId self) {
+        if (isCaughtUp || match(earlier) != Match.SAME) {
             return false;
         }
-        long end = configurations.get(configurations.size() - 1).index();
-        return earlier.floorKey(end) != null
-                && earlier.higherKey(end) != null
-                && configurations.stream().allMatch(each -> each.agreesWith(earlier));
+        // Ratis may tell a removed member only of the joint configuration.
+        boolean endsWithRemoval = changes().lastKey().equals(earlier.lastKey())
+                && !Trail.ids(lastVoters()).contains(self);
+        return newest().index() < earlier.lastKey() || endsWithRemoval;
+    }
+
+    private Configuration newest() {
+        return configurations.get(configurations.size() - 1);
     }
 
     /** Returns true if the only membership of {@code self} ends with the voters that it knew before it had this log. */

@@ -148,7 +148,9 @@ final class Departure {
             return Optional.of("that group's directory is still on " + Survey.names(storing)
                     + ", so the group returns at the next start there");
         }
-        return facts.requests().contains(Facts.Request.FORCE) ? Optional.empty() : possibleSplit(facts, survey);
+        return possibleSplit(facts, survey)
+                .filter(any -> !facts.requests().contains(Facts.Request.FORCE))
+                .map(reason -> reason + ". Save the files that you need, and call forceDeleteFiles");
     }
 
     /**

@@ -73,11 +73,21 @@ record Facts(
 
     /**
      * The members of the file group, if a leader of this server's history confirms them. A server without a history has
-     * no file, and accepts any leader.
+     * no file, but a bootstrap may need its vote, so it accepts only a leader with the history of the application's
+     * group.
      */
     Optional<GroupMembers> confirmedFiles() {
         UUID own = record.history();
-        return confirmed(local.files(), Referral::files, reply -> own == null || own.equals(reply.history()));
+        return confirmed(
+                local.files(),
+                Referral::files,
+                reply -> own == null ? mayBeOfApplication(reply.history()) : own.equals(reply.history()));
+    }
+
+    private boolean mayBeOfApplication(@Nullable UUID history) {
+        return history == null
+                || Objects.requireNonNull(survey).stream()
+                        .anyMatch(reply -> reply.runsApplication() && history.equals(reply.history()));
     }
 
     private Optional<GroupMembers> confirmed(

@@ -21,7 +21,8 @@ import org.jspecify.annotations.Nullable;
  * bootstrap. The server first needs the history of the application's group, which it gets in one of these ways:
  *
  * <ol>
- *   <li>Its own record is about this group, because the group has kept its log here, or lists this server twice.
+ *   <li>Its own record is about this group, because the group has kept its log here, or replays that log and adds this
+ *       server again.
  *   <li>The file group has this server as a voter, or the application's group knows it as a former member.
  *   <li>A member of the group knows the history, or else a former member does.
  *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then return.
@@ -272,10 +273,19 @@ final class GroupArrival {
         awaited.addAll(successors.servers(reply -> reply.runsApplication()
                 && reply.record().origin().isUnchecked()
                 && reply.record().trail().endsWith(Trail.ids(firstVoters()))));
-        return files.isEmpty() && !awaited.isEmpty()
-                ? waitFor("until " + Survey.names(List.copyOf(awaited))
-                        + " can name their members: start the servers that are down")
-                : new Step.Store(record.ofEarlierGroup());
+        if (files.isEmpty() && !awaited.isEmpty()) {
+            return waitFor("until " + Survey.names(List.copyOf(awaited))
+                    + " can name their members: start the servers that are down");
+        }
+        return files.isEmpty() && mayHaveAddedAgain() ? acceptRecord() : new Step.Store(record.ofEarlierGroup());
+    }
+
+    /** Release 0.7.0 has stored no changes of members that could confirm the first membership. */
+    private boolean mayHaveAddedAgain() {
+        ApplicationLog log = facts.local().log();
+        return log != null
+                && log.hasAddedAgain(self)
+                && log.match(record.trail().changes()) == ApplicationLog.Match.UNKNOWN;
     }
 
     /** The replies of the group's first voters, if this server has left the group of its record to exactly those. */
@@ -478,7 +488,7 @@ final class GroupArrival {
      */
     private boolean isOnlyLog() {
         UUID own = record.history();
-        return record.origin().hasJoined()
+        return record.origin().equals(GroupRecord.Origin.JOINED) // A founder knows that its log is an earlier one.
                 && own != null
                 && stored == LocalGroup.Stored.LOG
                 && firstVoters().isEmpty()

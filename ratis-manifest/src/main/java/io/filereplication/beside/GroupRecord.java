@@ -102,7 +102,7 @@ public record GroupRecord(
 
     /** The next group with this id does not get these files, even on their last members. */
     GroupRecord withoutReturn() {
-        return with(trail.endingWithoutLog(Set.of())).with(origin.withoutReturn());
+        return with(trail.withoutLastVoters()).with(origin.withoutReturn());
     }
 
     /**
@@ -126,8 +126,9 @@ public record GroupRecord(
         if (!next.ownsFiles()) {
             return next;
         }
-        if (own != null && own.phase() == Replica.Phase.SETTLED && Replica.hasReached(files, Replica.Phase.SETTLED)) {
-            next = next.with(Trail.since(own.index()))
+        boolean isSettled = own != null && own.phase() == Replica.Phase.SETTLED && !next.replays(self, local.log());
+        if (isSettled && Replica.hasReached(files, Replica.Phase.SETTLED)) {
+            next = next.with(next.trail.since(own.index()))
                     .with(next.origin.withoutReturn())
                     .updated(self, local.log(), false);
         } else if (survey != null && history != null && state == State.SERVING) {
@@ -144,7 +145,7 @@ public record GroupRecord(
 
     /** Adds everything that the log of the application's group shows. */
     GroupRecord updated(RaftPeerId self, @Nullable ApplicationLog log, boolean isRemoved) {
-        if (log == null || log.endsBefore(self, trail.changes()) || (isRemoved && !hasBecomeMember(self, log))) {
+        if (log == null || replays(self, log) || (isRemoved && !hasBecomeMember(self, log))) {
             return this;
         }
         GroupRecord next = origin.isUndecided() ? checked(self, log, isRemoved) : this;
@@ -156,10 +157,16 @@ public record GroupRecord(
                 .with(next.originIn(self, log));
     }
 
+    private boolean replays(RaftPeerId self, @Nullable ApplicationLog log) {
+        return log != null && log.isReplayOf(trail.changes(), self);
+    }
+
     /** Returns false if the addition of this server may have been aborted, so that its log proves nothing. */
     private boolean hasBecomeMember(RaftPeerId self, ApplicationLog log) {
         if (origin.isUndecided()) {
-            return log.showsAdditionOf(self) && !log.replaysRemovalOf(self, trail.lastVoters());
+            return !log.configurations().isEmpty()
+                    && log.showsAdditionOf(self)
+                    && !log.replaysRemovalOf(self, trail.lastVoters());
         }
         return !log.isNew() || log.showsAdditionOf(self);
     }
@@ -176,7 +183,8 @@ public record GroupRecord(
         if (!log.isCaughtUp() && !isRemoved) {
             return this;
         }
-        if (log.hasAddedAgain(self)) {
+        // A later group may have listed this server without ever reaching it.
+        if (log.hasAddedAgain(self) && log.match(trail.changes()) == ApplicationLog.Match.SAME) {
             return with(origin.checked());
         }
         // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.

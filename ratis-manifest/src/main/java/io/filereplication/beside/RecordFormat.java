@@ -102,7 +102,7 @@ public final class RecordFormat {
 
     /** An earlier release uses each log that it has, so its files count as confirmed. */
     static GroupRecord ofEarlierRelease(Collection<RaftPeer> servers, boolean hasFiles, @Nullable UUID history) {
-        Trail trail = Trail.EMPTY.endingWithoutLog(null).with(servers);
+        Trail trail = new Trail(-1, Map.of(), Set.of(), null, new TreeMap<>()).with(servers);
         return new GroupRecord(State.UNUSED, trail, history, hasFiles, Origin.UNKNOWN);
     }
 
@@ -136,7 +136,7 @@ public final class RecordFormat {
                         addresses,
                         ids(stored, FORMER),
                         knowsLast ? ids(stored, LAST) : null,
- changes(stored)),
+                        changes(stored)),
                 history == null ? null : UUID.fromString(history),
                 stored.containsKey(CONFIRMED) ? flag(stored, CONFIRMED) : hasFiles,
                 new Origin(
@@ -161,7 +161,8 @@ public final class RecordFormat {
         NavigableMap<Long, Integer> changes = new TreeMap<>();
         for (String key : stored.stringPropertyNames()) {
             if (key.startsWith(CHANGE)) {
-                changes.put(Long.parseLong(key.substring(CHANGE.length())), Integer.parseInt(stored.getProperty(key, "")));
+                changes.put(
+                        Long.parseLong(key.substring(CHANGE.length())), Integer.parseInt(stored.getProperty(key, "")));
             }
         }
         return changes;

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * @param index the log index of the oldest configuration of the application's group whose members still matter
  * @param former the servers that are known only from an earlier group with the same id
  * @param lastVoters the last known voters of the application's group; null if release 0.7.0 or older has stored this
- * @param changes the {@link ApplicationLog#changes} of the log that had those voters
+ * @param changes the fingerprints of the last changes of members that have led to those voters, by log index
  */
 record Trail(
         long index,
@@ -28,7 +28,7 @@ record Trail(
         Set<RaftPeerId> former,
         @Nullable Set<RaftPeerId> lastVoters,
         NavigableMap<Long, Integer> changes) {
-    static final Trail EMPTY = since(-1);
+    static final Trail EMPTY = new Trail(-1, Map.of(), Set.of(), Set.of(), Collections.emptyNavigableMap());
 
     /** Unlike {@link RaftPeer#equals}, this record compares the addresses. A missing address is empty. */
     record Address(String raft, String admin) {
@@ -37,11 +37,6 @@ record Trail(
                     Objects.requireNonNullElse(server.getAddress(), ""),
                     Objects.requireNonNullElse(server.getAdminAddress(), ""));
         }
-    }
-
-    /** A trail that has no servers yet. */
-    static Trail since(long index) {
-        return new Trail(index, Map.of(), Set.of(), Set.of(), Collections.emptyNavigableMap());
     }
 
     static Set<RaftPeerId> ids(Collection<RaftPeer> servers) {
@@ -81,12 +76,16 @@ record Trail(
     }
 
     Trail endingWith(ApplicationLog log) {
-        return new Trail(index, addresses, former, ids(log.lastVoters()), log.changes());
+        return new Trail(index, addresses, former, ids(log.lastVoters()), log.changesAfter(changes));
     }
 
-    /** {@code voters} is null if the last voters are unknown, and empty if no group can continue this one. */
-    Trail endingWithoutLog(@Nullable Set<RaftPeerId> voters) {
-        return new Trail(index, addresses, former, voters, Collections.emptyNavigableMap());
+    Trail withoutLastVoters() {
+        return new Trail(index, addresses, former, Set.of(), changes);
+    }
+
+    /** Forgets the servers, because only those since the configuration at {@code from} still matter. */
+    Trail since(long from) {
+        return new Trail(from, Map.of(), Set.of(), Set.of(), changes);
     }
 
     /** The stored index means nothing in a new log of the application's group. */

@@ -372,7 +372,8 @@ final class FakeRaft {
             receiver.log.start = sender.log.start;
             receiver.knownFrom = sender.log.start;
             receiver.heardMillis = time.millis();
-            receiver.log.last = sender.log.committed.at(random.nextLong(sender.log.start, sender.log.committed.index + 1));
+            receiver.log.last =
+                    sender.log.committed.at(random.nextLong(sender.log.start, sender.log.committed.index + 1));
             receiver.log.committed = receiver.log.last;
         }
     }

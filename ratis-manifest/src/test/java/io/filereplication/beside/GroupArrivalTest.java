@@ -10,9 +10,11 @@ import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.BiConsumer;
+import java.util.function.Function;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
@@ -152,6 +154,61 @@ class GroupArrivalTest {
                         .isOfAnotherGroup(recovered))
                 .as("the survivor keeps serving")
                 .isFalse();
+    }
+
+    @Test
+    void theOnlyLogBehindASnapshotIsUsedUnlessItsServerHasFoundedTheGroup() {
+        GroupRecord joined = GroupRecord.NONE.onNewLog(true);
+        Referral other = new Referral(Referral.Source.RECORD, joined, false, true, APPLICATION, null);
+        var local = new LocalGroup.Inspection(
+                new Replica(Replica.Phase.SETTLED, ALL, 9, RaftPeerRole.FOLLOWER, false),
+                true,
+                null,
+                LocalGroup.Parts.OPEN,
+                LocalGroup.Stored.LOG,
+                null,
+                null,
+                false);
+        Function<GroupRecord, Step> next = record -> NextStep.of(new Facts(
+                N1.getId(),
+                FakeCluster.ID,
+                LocalGroup.Kind.MANAGED,
+                true,
+                local,
+                record,
+                new Survey(Map.of(N2, other, N3, other), Map.of()),
+                null,
+                null,
+                Set.of()));
+        GroupRecord doubted = joined.withHistory(HISTORY);
+        var founded = new GroupRecord.Origin(false, true, Set.of(N1.getId(), N2.getId()), false);
+
+        assertThat(next.apply(doubted)).isEqualTo(new Step.Store(doubted.confirmed(HISTORY)));
+        assertThat(next.apply(doubted.with(founded))).isInstanceOf(Step.Wait.class);
+    }
+
+    @Test
+    void theLeaderOfAnEarlierGroupDoesNotReleaseAVoterOfABootstrap() {
+        Referral.View leading = new Referral.View(voters(N3), true, List.of(), true);
+        Referral earlier =
+                new Referral(Referral.Source.RECORD, GroupRecord.NONE.confirmed(HISTORY), true, false, null, leading);
+        var files = new Replica(Replica.Phase.RUNNING, voters(N1, N2), -1, RaftPeerRole.FOLLOWER, false);
+        var local = new LocalGroup.Inspection(
+                null, false, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.LOG, files, null, false);
+        Function<Referral, Optional<String>> reasonToServe = ofN2 -> Departure.reasonToServe(new Facts(
+                N1.getId(),
+                FakeCluster.ID,
+                LocalGroup.Kind.MANAGED,
+                true,
+                local,
+                GroupRecord.NONE.confirmed(null),
+                new Survey(Map.of(N2, ofN2, N3, earlier), Map.of()),
+                null,
+                null,
+                Set.of()));
+
+        assertThat(reasonToServe.apply(bootstrapping(N1, N2))).contains("that group is still on n2");
+        assertThat(reasonToServe.apply(established())).isEmpty();
     }
 
     @Test

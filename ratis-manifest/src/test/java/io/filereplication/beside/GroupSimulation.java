@@ -180,12 +180,16 @@ final class GroupSimulation {
     private void join(FakeServer server, boolean asListener) {
         cluster.trace("program", "adds " + server + (asListener ? " as a listener" : ""));
         deleteDirectory(server);
-        RaftPeerRole role = asListener ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER;
-        GroupMembers next = cluster.layout.with(
-                RaftPeer.newBuilder(server.peer).setStartupRole(role).build());
+        GroupMembers next = withMember(server, asListener);
         cluster.layout = next;
         add(server, asListener ? next : NOBODY);
         configure(next);
+    }
+
+    private GroupMembers withMember(FakeServer server, boolean asListener) {
+        RaftPeerRole role = asListener ? RaftPeerRole.LISTENER : RaftPeerRole.FOLLOWER;
+        return cluster.layout.with(
+                RaftPeer.newBuilder(server.peer).setStartupRole(role).build());
     }
 
     private void leave(FakeServer server) {
@@ -210,10 +214,12 @@ final class GroupSimulation {
 
     /** Adds the group to a server that never becomes a member. */
     private void abortJoin(FakeServer server) {
-        cluster.trace("program", "adds the group to " + server + ", and removes it again");
+        GroupMembers peers =
+                abortsReplays && random.nextInt(3) == 0 ? withMember(server, random.nextBoolean()) : NOBODY;
+        cluster.trace("program", "adds the group to " + server + " with " + peers + ", and removes it again");
         deleteDirectory(server);
-        add(server, NOBODY);
-        if (abortsReplays) {
+        add(server, peers);
+        if (abortsReplays && random.nextInt(4) > 0) {
             cluster.application.sendPartOfLog(oneOf(cluster.layout.voters()), server.peer);
         }
         cluster.time.pass(Duration.ofMillis(random.nextInt(500)));

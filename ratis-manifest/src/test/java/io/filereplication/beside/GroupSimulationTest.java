@@ -20,16 +20,18 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Runs seeds of {@link GroupSimulation}, and shows that they find the violation of each rule without its guard. */
 class GroupSimulationTest {
     private static final int MAX_SEEDS_FOR_A_BUG = 10_000;
+    /** Seeds at this distance have the same kind of program and of servers. */
+    private static final int SEED_KINDS = 10;
 
     /** Each bug changes the facts that the rules see, or their result. */
     enum Bug {
         NO_RECALL(
                 "Rule 2",
-                145,
+                23,
                 facts -> NextStep.of(facts) instanceof Step.Wait wait
                         ? new Step.Wait(wait.pace(), wait.reason(), List.of(), wait.change())
                         : NextStep.of(facts)),
-        NO_WAIT_AT_CLOSE("Rule 2", 2, NextStep::of),
+        NO_WAIT_AT_CLOSE("Rule 2", 8, NextStep::of),
         NO_RELEASE(
                 "Rule 3",
                 1,
@@ -38,16 +40,16 @@ class GroupSimulationTest {
                         : NextStep.of(facts)),
         ANY_LOG_IS_OPENED(
                 "Rule 4",
-                1,
+                2,
                 facts -> facts.record().origin().isUnchecked()
                         ? new Step.Store(
                                 facts.record().with(facts.record().origin().checked()))
                         : NextStep.of(facts)),
-        ANY_LEADER_PROVES("Rule 5", 920, facts -> NextStep.of(withRepliesOfOwnHistory(facts))),
-        SILENT_SERVERS_ARE_IGNORED("Rule 5", 15, facts -> NextStep.of(withForce(facts))),
+        ANY_LEADER_PROVES("Rule 5", 10_820, facts -> NextStep.of(withRepliesOfOwnHistory(facts))),
+        SILENT_SERVERS_ARE_IGNORED("Rule 5", 135, facts -> NextStep.of(withForce(facts))),
         NO_PROOF_IS_STORED(
                 "Rule 6",
-                6,
+                3,
                 facts -> NextStep.of(facts) instanceof Step.Store store
                                 && store.record().state() == GroupRecord.State.LEFT
                         ? new Step.Rest()
@@ -96,7 +98,8 @@ class GroupSimulationTest {
     @EnumSource(Bug.class)
     @Tag("slow")
     void theSearchFindsAPlantedBug(Bug bug) {
-        assertThat(LongStream.range(bug.seed, bug.seed + MAX_SEEDS_FOR_A_BUG)
+        assertThat(LongStream.iterate(bug.seed, seed -> seed + SEED_KINDS)
+                        .limit(MAX_SEEDS_FOR_A_BUG)
                         .mapToObj(seed -> violationIn(seed, bug.rules, bug != Bug.NO_WAIT_AT_CLOSE))
                         .flatMap(Optional::stream)
                         .anyMatch(violation -> violation.startsWith(bug.rule)))

@@ -47,8 +47,7 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
         delete(n1, n2);
         cluster.servers.forEach(server -> server.root = null);
-        cluster.acknowledged.clear();
-        cluster.allowed.clear();
+        forgetFiles();
 
         stalled.add(n1.peer.getId());
         create(n1, n2);
@@ -66,8 +65,7 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
         configure(n1);
         delete(n1, n2);
-        cluster.acknowledged.clear();
-        cluster.allowed.clear();
+        forgetFiles();
 
         stalled.add(n1.peer.getId());
         add(n3, voters());
@@ -229,13 +227,131 @@ class InterruptedArrivalTest {
         assertServesGroup(n2);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theOnlyCopyIsUsedIfItsServerJoinsAgain(boolean isUpgraded) {
+        inheritOnlyCopy(n1, n3);
+        moveWithoutFiles(n1, n2);
+        if (isUpgraded) {
+            upgrade(n1);
+        }
+
+        add(n1, voters());
+        configure(n1, n2);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void aFounderThatWasNeverReachedJoinsWithoutTheFilesOfAnEarlierGroup(boolean isUpgraded) {
+        create(n1);
+        assertServesGroup(n1);
+        delete(n1);
+        forgetFiles();
+        if (isUpgraded) {
+            upgrade(n1);
+        }
+        add(n2, voters(n1, n2, n3));
+        add(n3, voters(n1, n2, n3));
+        configure(n2, n3);
+        assertServesGroup(n2);
+
+        stalled.add(n1.peer.getId());
+        add(n1, voters());
+        configure(n1, n2, n3);
+        n1.isCutOff = true;
+        stalled.clear();
+        cluster.time.pass(Duration.ofSeconds(10));
+        resume(n1);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
+        create(n1, n2, n3);
+        assertServesGroup(n1);
+        configure(n1);
+        cluster.time.pass(Duration.ofSeconds(20));
+        delete(n1, n2, n3);
+        forgetFiles();
+
+        stalled.add(n1.peer.getId());
+        create(n1, n2, n3);
+        n1.stop();
+        configure(n2, n3);
+        restart(n1);
+        remove(n1);
+        add(n1, voters());
+        configure(n1, n2, n3);
+        stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
+    /** Ratis sends a removed follower the joint configuration, but not the final one. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theOnlyCopySurvivesAReplayThatEndsAtTheJointConfigurationOfItsRemoval(boolean sawFinal) {
+        inheritOnlyCopy(n1, n3);
+        n2.isCutOff = true;
+        stalled.add(n1.peer.getId());
+        add(n2, voters());
+        configure(n2);
+        FakeRaft.Entry joint = n2.applicationLog.last;
+        while (joint.members.old().isEmpty() || joint.membersIndex != joint.index) {
+            joint = joint.previous;
+        }
+        if (!sawFinal) {
+            n1.applicationLog.last = joint;
+            n1.applicationLog.committed = joint.previous;
+        }
+        remove(n1);
+
+        abortReplay(n1, n2, (int) joint.index);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void theOnlyCopySurvivesAnAbortedAdditionThatListsAllPeers() {
+        inheritOnlyCopy(n1, n3);
+        moveWithoutFiles(n1, n2);
+
+        n1.add(voters(n1, n2), false);
+        await(n1::isReady);
+        remove(n1);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
+    /** n1 has restarted with a purged log, whereas n2 has the whole log from another member. */
+    @Test
+    void theOnlyCopySurvivesAReplayThatEndsBeforeTheServersOwnSnapshot() {
+        inheritOnlyCopy(n1, n3);
+        restart(n1);
+        cluster.time.pass(Duration.ofSeconds(5));
+        n1.applicationLog.start = n1.applicationLog.committed.index;
+        restart(n1);
+        cluster.time.pass(Duration.ofSeconds(5));
+        n1.applicationLog.start = 0; // Its successor gets the whole log.
+        moveWithoutFiles(n1, n2);
+
+        abortReplay(n1, n2, 4);
+        resume(n2);
+
+        assertServesGroup(n2);
+    }
+
     @Test
     void deleteFilesKeepsALogThatTheServerMayHaveMistakenForAnEarlierOne() {
         inheritOnlyCopy(n1, n3);
         moveWithoutFiles(n1, n2);
-        n1.stop();
-        n1.stored = n1.stored.with(n1.stored.trail().endingWithoutLog(null)); // as release 0.7.0 stores it
-        n1.start();
+        upgrade(n1);
         abortReplay(n1, n2, 4);
         n1.stop();
         resume(n2);
@@ -285,8 +401,7 @@ class InterruptedArrivalTest {
         create(n1, n2);
         assertServesGroup(n1);
         delete(n1, n2);
-        cluster.acknowledged.clear();
-        cluster.allowed.clear();
+        forgetFiles();
         n2.isCutOff = true;
         create(n2, n3);
 
@@ -319,8 +434,7 @@ class InterruptedArrivalTest {
         create(n1);
         assertServesGroup(n1);
         delete(n1);
-        cluster.acknowledged.clear();
-        cluster.allowed.clear();
+        forgetFiles();
 
         n2.isEarlierRelease = true;
         stalled.addAll(Set.of(n1.peer.getId(), n2.peer.getId()));
@@ -360,14 +474,14 @@ class InterruptedArrivalTest {
         await(() -> n2.files() != null);
         stalled.add(n2.peer.getId());
         Stream.of(n1, n2, n3).forEach(this::remove);
-        cluster.acknowledged.clear();
-        cluster.allowed.clear();
+        forgetFiles();
         stalled.remove(n3.peer.getId());
         create(n3);
         assertServesGroup(n3);
 
+        n1.stop();
         stalled.clear();
-        await(() -> n2.owner.ids().isEmpty() || !earlier.equals(n2.stored.history()));
+        cluster.time.pass(Duration.ofSeconds(20));
 
         assertThat(n2.stored.history()).isEqualTo(earlier);
     }
@@ -433,6 +547,20 @@ class InterruptedArrivalTest {
         server.applicationLog.last = leader.applicationLog.last.at(index);
         server.applicationLog.committed = server.applicationLog.last;
         remove(server);
+    }
+
+    /** Restarts the server with as much of its record as release 0.7.0 stores. */
+    private void upgrade(FakeServer server) {
+        server.stop();
+        server.stored = RecordFormat.ofEarlierRelease(server.stored.trail().servers(), true, server.stored.history())
+                .in(server.stored.state());
+        server.start();
+    }
+
+    /** The next group with this id must begin without files. */
+    private void forgetFiles() {
+        cluster.acknowledged.clear();
+        cluster.allowed.clear();
     }
 
     private void resume(FakeServer... cutOff) {
