@@ -31,6 +31,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.GroupManagementRequest;
 import org.apache.ratis.protocol.Message;
@@ -326,6 +327,30 @@ class DepartureTest {
     }
 
     @Test
+    void theOnlyCopySurvivesAnAdditionThatIsAbortedInTheMiddleOfTheLog() throws Exception {
+        Host founder = new Host().start();
+        Host former = new Host().start();
+        Host last = new Host();
+        last.builder.chooseGroups(any -> false); // so that it does not learn the history yet
+        founder.add(id, founder);
+        founder.put(id, "a");
+        move(founder, former);
+        founder.server.deleteFiles(id, TIMEOUT);
+        long asOnlyVoter = former.division().getRaftConf().getLogEntryIndex();
+        move(former, last.start());
+
+        former.add(id);
+        last.sendLog(former, asOnlyVoter);
+        former.remove(id);
+
+        former.assertDeletionIsRejected(Kind.TIMED_OUT, "still on n3");
+        last.server.close();
+        last.builder.chooseGroups(any -> true);
+        last.start().awaitFile(id, "a");
+        former.server.deleteFiles(id, TIMEOUT);
+    }
+
+    @Test
     void aGroupThatIsAddedOnAFormerMemberBeginsWithoutFiles() throws Exception {
         Host former = new Host().start();
         Host last = new Host().start();
@@ -613,6 +638,28 @@ class DepartureTest {
             } catch (IOException notReady) {
                 return false;
             }
+        }
+
+        RaftServer.Division division() throws IOException {
+            return server.server().getDivision(id);
+        }
+
+        /** Sends the beginning of the application's log, as a leader does to a server that it is adding. */
+        void sendLog(Host to, long lastIndex) throws IOException {
+            await().atMost(TIMEOUT).until(() -> division().getInfo().isLeaderReady());
+            var request = AppendEntriesRequestProto.newBuilder()
+                    .setLeaderTerm(division().getInfo().getCurrentTerm())
+                    .setInitializing(true);
+            request.getServerRequestBuilder()
+                    .setRequestorId(member.peer().getId().toByteString())
+                    .setReplyId(to.member.peer().getId().toByteString())
+                    .getRaftGroupIdBuilder()
+                    .setId(id.toByteString());
+            for (long index = 0; index <= lastIndex; index++) {
+                request.addEntries(division().getRaftLog().get(index));
+            }
+            assertThat(to.server.server().appendEntries(request.build()).getMatchIndex())
+                    .isEqualTo(lastIndex);
         }
 
         void put(RaftGroupId group, String path) throws Exception {
