@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.filereplication.cluster.Commands;
-import io.filereplication.plugin.FileReplicationServer;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -32,28 +31,10 @@ class MixedApplicationIT {
     @TempDir
     Path home;
 
+    private final Path released =
+            Path.of(System.getProperty("released.jar", "")).toAbsolutePath();
+
     private Commands commands;
-
-    /** The same application after its author has replaced the plugin with the builder of this build. */
-    static final class WithServer {
-        private WithServer() {}
-
-        public static void main(String[] arguments) throws Exception {
-            ReleasedApplication application = new ReleasedApplication(arguments);
-            FileReplicationServer server = FileReplicationServer.newBuilder()
-                    .setServerId(application.self.getId())
-                    .setGroup(application.members)
-                    .setProperties(application.properties)
-                    .setStateMachineRegistry(application.counters::get)
-                    .setFiles(application.directory, ReleasedApplication.port(application.self.getDataStreamAddress()))
-                    .configurePlugin(
-                            plugin -> plugin.setSecrets(application.secrets).tlsFromSecret())
-                    .configureGroups(application::withEvents)
-                    .build();
-            server.start();
-            application.work(server.plugin(), server);
-        }
-    }
 
     private record Build(Class<?> main, Path jar) {}
 
@@ -63,15 +44,30 @@ class MixedApplicationIT {
      */
     @Test
     void anApplicationIsUpgradedAndGoesBackUnderLoad() throws Exception {
-        Path released = Path.of(System.getProperty("released.jar")).toAbsolutePath();
         assumeThat(released.getFileName().toString())
                 .as("a file group beside an application's group came with 0.4.0")
                 .doesNotContain("41f6ac2", "4bd12410", "713c3cfa");
         Path present = Commands.archivedJar();
-        compileAgainst(released);
-        Build before = new Build(ReleasedApplication.class, released);
         Build newJar = new Build(ReleasedApplication.class, present);
 
+        upgradeAndGoBack(
+                ReleasedApplication.class, newJar, newJar, new Build(ReleasedBuilderApplication.class, present));
+    }
+
+    /** All servers run the class files that were compiled against the release. */
+    @Test
+    void anApplicationWithTheBuilderIsUpgradedAndGoesBackUnderLoad() throws Exception {
+        assumeThat(released.getFileName().toString())
+                .as("the builder came with 0.5.0")
+                .doesNotContain("41f6ac2", "4bd12410", "713c3cfa", "2ce4aed9");
+        Build newJar = new Build(ReleasedBuilderApplication.class, Commands.archivedJar());
+
+        upgradeAndGoBack(ReleasedBuilderApplication.class, newJar, newJar, newJar);
+    }
+
+    private void upgradeAndGoBack(Class<?> main, Build... upgraded) throws Exception {
+        compileAgainstTheRelease(main);
+        Build before = new Build(main, released);
         try (Commands running = new Commands(home)) {
             commands = running;
             for (String id : SERVERS) {
@@ -79,37 +75,33 @@ class MixedApplicationIT {
             }
             awaitEachCallOn(SERVERS);
 
-            restartWith(newJar, newJar, new Build(WithServer.class, present));
+            restartWith(upgraded);
             running.awaitWell("n3");
             running.on("n3", "verify", "put/").succeeds();
             restartWith(before, before, before);
         }
     }
 
-    private void compileAgainst(Path jar) throws IOException {
-        String classes = Files.createDirectory(home.resolve("classes")).toString();
-        String sources = "/java/io/filereplication/example/";
-        String application = "src/test" + sources + "ReleasedApplication.java";
-        String counter = "src/main" + sources + "CounterStateMachine.java";
-        assertThat(ToolProvider.getSystemJavaCompiler()
-                        .run(
-                                null,
-                                null,
-                                null,
-                                "-proc:none",
-                                "-cp",
-                                jar.toString(),
-                                "-d",
-                                classes,
-                                application,
-                                counter))
+    /** The compiler also compiles the sources that {@code main} uses. */
+    private void compileAgainstTheRelease(Class<?> main) throws IOException {
+        String[] arguments = {
+            "-proc:none",
+            "-cp",
+            released.toString(),
+            "-sourcepath",
+            "src/test/java" + File.pathSeparator + "src/main/java",
+            "-d",
+            Files.createDirectory(home.resolve("classes")).toString(),
+            "src/test/java/" + main.getName().replace('.', '/') + ".java"
+        };
+        assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, arguments))
                 .as("the exit code of the compiler")
                 .isZero();
     }
 
     private void start(String id, Build build) throws IOException {
         commands.use(build.jar());
-        // The test's own classes come last, and supply only WithServer.
+        // The test's own classes come last, and supply only a main class that the application did not have before.
         String classPath = String.join(
                 File.pathSeparator,
                 build.jar().toString(),

@@ -148,14 +148,18 @@ final class ReleasedApplication {
                 .build();
         server.start();
         plugin.start(server);
-        if (Files.notExists(directory.resolve("raft/" + FURTHER.getUuid()))) {
-            server.groupManagement(GroupManagementRequest.newAdd(
-                    ClientId.randomId(), self.getId(), 1, RaftGroup.valueOf(FURTHER, members.getPeers()), true));
-        }
+        addFurtherGroup(server);
         work(plugin, () -> {
             plugin.close();
             server.close();
         });
+    }
+
+    void addFurtherGroup(RaftServer server) throws IOException {
+        if (Files.notExists(directory.resolve("raft/" + FURTHER.getUuid()))) {
+            server.groupManagement(GroupManagementRequest.newAdd(
+                    ClientId.randomId(), self.getId(), 1, RaftGroup.valueOf(FURTHER, members.getPeers()), true));
+        }
     }
 
     GroupSettings withEvents(GroupSettings settings) {
