@@ -67,11 +67,18 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Checks which threads of a real Ratis server do the work while a peer fetches a file. */
 @Tag("slow")
+@Timeout(value = 5, unit = TimeUnit.MINUTES)
 class ServingThreadsTest {
     private static final NodeId CLIENT = NodeId.of("n1");
     private static final NodeId OTHER_CLIENT = NodeId.of("n3");
     private static final NodeId SERVER = NodeId.of("n2");
     private static final RaftGroupId GROUP = RaftGroupId.valueOf(ServingNode.GROUP.value());
+    private static final String RESPONDER = "n2-answer-";
+    private static final String KEEP_ALIVE_SENDER = "n2-serve";
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+    /** A busy machine can delay a keep-alive for longer than the default timeouts allow. */
+    private static final FetchConfig FETCH = new FetchConfig(
+            TIMEOUT, TIMEOUT, TIMEOUT, TIMEOUT, FetchConfig.defaults().sessionAge());
 
     @TempDir
     Path directory;
@@ -89,6 +96,7 @@ class ServingThreadsTest {
     private final Set<String> lookingUp = ConcurrentHashMap.newKeySet();
     private final Set<String> reading = ConcurrentHashMap.newKeySet();
     private final Set<String> sending = ConcurrentHashMap.newKeySet();
+    private final CountDownLatch keepAliveIsSent = new CountDownLatch(1);
 
     @AfterEach
     void close() {
@@ -96,14 +104,17 @@ class ServingThreadsTest {
         scheduler.close();
     }
 
+    /** The first read waits for a keep-alive, which a slow machine would also cause. */
     @Test
-    @Timeout(value = 1, unit = TimeUnit.MINUTES)
     void onlyTheMapOfGroupsIsReadOnRatissEventLoop() throws Exception {
         byte[] content = SampleFiles.content(1, 9 << 20);
         FileEntry entry = SampleFiles.entry("f", 5, SERVER, content);
         manifest.register(entry);
         files.put(entry, content);
-        files.onRead((path, position) -> see(reading));
+        files.onRead((path, position) -> {
+            see(reading);
+            awaitUninterruptibly(keepAliveIsSent);
+        });
         try (SharedParts shared = shared(new RaftProperties());
                 FileServer fileServer = fileServer(shared);
                 RaftServer server = server(shared, fileServer);
@@ -113,8 +124,9 @@ class ServingThreadsTest {
         }
 
         assertThat(resolving).isNotEmpty().allMatch(name -> name.contains("NettyServerStreamRpc"));
+        assertThat(sending.remove(KEEP_ALIVE_SENDER)).isTrue();
         for (Set<String> work : List.of(lookingUp, reading, sending)) {
-            assertThat(work).isNotEmpty().allMatch(name -> name.contains("n2-answer-"));
+            assertThat(work).isNotEmpty().allMatch(name -> name.contains(RESPONDER));
         }
     }
 
@@ -133,8 +145,7 @@ class ServingThreadsTest {
                 ReplicationSettings.read(idle, properties, line -> {}))) {
             for (String id : List.of("second", "third")) {
                 Files.writeString(file, id + ":" + "ab".repeat(32));
-                await().atMost(30, TimeUnit.SECONDS)
-                        .until(() -> shared.secrets.ids().equals(List.of(id)));
+                await().atMost(TIMEOUT).until(() -> shared.secrets.ids().equals(List.of(id)));
             }
             assertThat(threadsOf(idle)).containsExactly("idle-secrets");
         }
@@ -150,7 +161,6 @@ class ServingThreadsTest {
 
     /** Ratis has 32 threads for responses, and the application's properties decide on their number. */
     @Test
-    @Timeout(value = 1, unit = TimeUnit.MINUTES)
     void moreFilesAreSentAtOnceThanRatisHasThreads() throws Exception {
         RaftProperties properties = new RaftProperties();
         FileReplicationConfigKeys.Serve.setTransfers(properties, 48);
@@ -178,7 +188,7 @@ class ServingThreadsTest {
             }
 
             assertThat(CompletableFuture.allOf(all.toArray(CompletableFuture[]::new)))
-                    .succeedsWithin(Duration.ofSeconds(30));
+                    .succeedsWithin(TIMEOUT);
         } finally {
             callers.shutdownNow();
         }
@@ -186,7 +196,7 @@ class ServingThreadsTest {
 
     private static void awaitUninterruptibly(CountDownLatch latch) {
         try {
-            assertThat(latch.await(20, TimeUnit.SECONDS)).isTrue();
+            assertThat(latch.await(TIMEOUT.toSeconds(), TimeUnit.SECONDS)).isTrue();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
@@ -244,11 +254,11 @@ class ServingThreadsTest {
 
     private AuthenticatedFetcher fetcher(NodeId client) {
         DataConnections connections =
-                closer.add(new DataConnections("test", new RaftProperties(), new Parameters(), FetchConfig.defaults()));
+                closer.add(new DataConnections("test", new RaftProperties(), new Parameters(), FETCH));
         return new AuthenticatedFetcher(
                 ServingNode.credentials(client),
                 new DataStreamTransport(GROUP, id -> peer, connections),
-                FetchConfig.defaults(),
+                FETCH,
                 new BandwidthLimits<>(scheduler),
                 new PeerHealth(scheduler),
                 scheduler,
@@ -295,6 +305,9 @@ class ServingThreadsTest {
         @Override
         public int write(ByteBuffer message) throws IOException {
             see(sending);
+            if (!Thread.currentThread().getName().contains(RESPONDER)) {
+                keepAliveIsSent.countDown();
+            }
             return stream.write(message);
         }
 
