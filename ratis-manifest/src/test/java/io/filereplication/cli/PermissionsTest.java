@@ -69,10 +69,12 @@ class PermissionsTest {
         assertThat(node.isAlive()).as(Files.readString(home.resolve("log"))).isTrue();
     }
 
+    /** Copies the node's log to the test's output, because the temporary directory is deleted after a failure too. */
     @AfterAll
-    static void stopNode() throws InterruptedException {
+    static void stopNode() throws InterruptedException, IOException {
         if (node != null) {
             node.destroyForcibly().waitFor();
+            Files.copy(home.resolve("log"), System.out);
         }
     }
 
