@@ -90,7 +90,7 @@
 
   <properties>
     <maven.javadoc.skip>false</maven.javadoc.skip>
-    <simulation.tests>**/simulation/**/*Test.java</simulation.tests>
+    <simulation.tests>**/simulation/**/*Test.java, **/GroupSimulationTest.java</simulation.tests>
   </properties>
 
   <build>
@@ -237,10 +237,12 @@
               <goal>test</goal>
             </goals>
             <configuration>
-              <!-- The simulation runs long enough for the C2 compiler. Each of its tests uses two processors, so they share the compiled code.
+              <!-- The simulation runs long enough for the C2 compiler. Most of its tests use two processors, so they share the compiled code.
                    Less inlining makes the compiler cheaper. -->
               <argLine>@{coverage.argLine} ${test.memory} -XX:MaxInlineLevel=6 -XX:FreqInlineSize=100 -XX:InlineSmallCode=1000</argLine>
               <forkCount>1</forkCount>
+              <!-- GroupSimulationTest uses only one processor, so it should not run last. -->
+              <runOrder>alphabetical</runOrder>
               <includes>
                 <include>${simulation.tests}</include>
               </includes>
