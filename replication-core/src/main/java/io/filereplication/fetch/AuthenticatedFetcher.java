@@ -21,6 +21,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
@@ -56,6 +58,8 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
      * does not grow with the number of workers.
      */
     private final AtomicBoolean hasWideWindow = new AtomicBoolean();
+    /** The peers that were silent after a request with many inline bytes, and have not responded since. */
+    private final Set<NodeId> maybeOnlySlow = ConcurrentHashMap.newKeySet();
 
     private volatile boolean closed;
 
@@ -322,18 +326,22 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
         try {
             ResponseMessage reply = call(peer, requestFactory);
             failureLog.responded(peer);
+            if (maybeOnlySlow.remove(peer)) {
+                health.responded(peer);
+            }
             return reply;
         } catch (FetchException e) {
-            if (e instanceof SilentPeerException && inlineBytes > Protocol.INLINE_BYTES_OF_ANY_LINK) {
-                // The link may have become slow. The repetition has no bytes, and shows whether the peer is alive.
-                throw new FetchException(
-                        FetchException.Kind.BUSY, peer + " did not take " + inlineBytes + " bytes in time", e);
-            }
             if (isUnreachable(peer, e)) {
                 health.failed(peer);
                 if (!closed) {
                     failureLog.unreachable(peer, String.valueOf(e.getMessage()));
                 }
+            }
+            if (e instanceof SilentPeerException && inlineBytes > Protocol.INLINE_BYTES_OF_ANY_LINK) {
+                // The link may have become slow. The repetition has no bytes, and shows whether the peer is alive.
+                maybeOnlySlow.add(peer);
+                throw new FetchException(
+                        FetchException.Kind.BUSY, peer + " did not take " + inlineBytes + " bytes in time", e);
             }
             throw e;
         }

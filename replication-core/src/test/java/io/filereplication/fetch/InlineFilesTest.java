@@ -9,6 +9,7 @@ import io.filereplication.FileToHold;
 import io.filereplication.HoldAnswer;
 import io.filereplication.NodeId;
 import io.filereplication.log.NodeLog;
+import io.filereplication.loopback.MemoryTransport;
 import io.filereplication.loopback.SampleFiles;
 import io.filereplication.loopback.ServingNode;
 import io.filereplication.serve.ServeConfig;
@@ -146,6 +147,22 @@ class InlineFilesTest extends FetchFixture {
 
         assertThat(need.held()).isCompleted();
         assertThat(offered).hasSizeGreaterThan(1).flatMap(files -> files).containsExactly(fresh);
+    }
+
+    @Test
+    void aPeerThatIsSilentAfterALargeRequestCountsAsUnreachableUntilItResponds() throws Exception {
+        openWindow();
+        network.onAnswer(
+                packets -> List.of(new MemoryTransport.Sent(packets.get(0).bytes(), Long.MAX_VALUE)));
+
+        assertThatThrownBy(() -> put(1, 64 * KIB))
+                .isInstanceOfSatisfying(
+                        FetchException.class, e -> assertThat(e.kind()).isEqualTo(FetchException.Kind.BUSY));
+        assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.UNREACHABLE);
+
+        network.onAnswer(packets -> packets);
+        assertThat(put(1, 64 * KIB)).isZero();
+        assertThat(health.condition(PEER)).isEqualTo(PeerHealth.Condition.WELL);
     }
 
     @Test
