@@ -108,7 +108,7 @@ final class SharedParts implements AutoCloseable {
             incoming.limit(settings.incoming().node(), settings.incoming().eachPeer());
             outgoing = new BandwidthLimits<>(scheduler);
             outgoing.limit(settings.outgoing().node(), settings.outgoing().eachPeer());
-            capacity = new ServeCapacity(settings.serve(), outgoing, scheduler);
+            capacity = new ServeCapacity(settings.serve(), incoming, outgoing, scheduler);
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
             staleConnections = new StaleConnectionFix(probeThreads);

@@ -246,7 +246,8 @@ final class Life {
                             ? Collections.nCopies(toHold.size(), HoldAnswer.NOT_WANTED)
                             : world.variant().hold(node, toHold, () -> made.hold(requester, toHold, awaitsLargeFiles));
                 },
-                new ServeCapacity(isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), outgoing, scheduler),
+                new ServeCapacity(
+                        isSmall ? new ServeConfig(2, 2, 1) : ServeConfig.defaults(), incoming, outgoing, scheduler),
                 random.split());
         apply.listen(application.after(world.variant().listener(made, node)), made);
         makeClient(made, server.withInlineFiles(watched.watchingPeers(real), real::inlineCapacity), health, random);

@@ -107,12 +107,7 @@ public final class AuthenticatedFetcher implements Fetcher, PeerProbe, WriteQuor
             // Waits until the bandwidth limit is no longer exceeded. Bytes are charged after they arrive, so without
             // this wait, fetches that are cancelled repeatedly could starve all others.
             waiting.forBandwidth(incoming, peer, 0);
-            for (FileReception file : files) {
-                int inlineBytes = file.receiveInline();
-                if (inlineBytes > 0) {
-                    waiting.forBandwidth(incoming, peer, inlineBytes);
-                }
-            }
+            files.forEach(FileReception::receiveInline);
             Stripes stripes = items.get(0).stripes();
             if (stripes != null && items.size() == 1) {
                 fetchStriped(peer, files, stripes, waiting);

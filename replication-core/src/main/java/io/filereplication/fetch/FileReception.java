@@ -142,14 +142,13 @@ final class FileReception {
         }
     }
 
-    /** Handles the item's inline bytes like the only frame of the file, and returns their number. */
-    int receiveInline() {
+    /** Handles the item's inline bytes like the only frame of the file. The server has charged their bandwidth. */
+    void receiveInline() {
         ByteBuffer inline = item.inline();
-        if (inline == null) {
-            return 0;
+        if (inline != null) {
+            List<ByteBuffer> bytes = List.of(inline.duplicate());
+            frame(peer, new ResponseMessage.Frame(0, 0, inline.remaining(), entry().sha256(), bytes));
         }
-        frame(peer, new ResponseMessage.Frame(0, 0, inline.remaining(), entry().sha256(), List.of(inline.duplicate())));
-        return inline.remaining();
     }
 
     private void finishWithoutThePeer() {

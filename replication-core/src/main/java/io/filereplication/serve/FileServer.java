@@ -232,16 +232,16 @@ public final class FileServer implements AutoCloseable {
         if (!request.hasSessionsVersion()) {
             return rejectAll(request, RefusalCode.VERSION, out);
         }
-        if (paused) {
-            return rejectAll(request, RefusalCode.BUSY, out);
-        }
         try {
             MessageKind kind = request.kind();
-            if (kind == MessageKind.REQUEST) {
-                return send(request, request.items(), out);
-            }
             if (kind == MessageKind.HOLD && holdHandler != null) {
                 return hold(request, holdHandler, out);
+            }
+            if (paused) {
+                return rejectAll(request, RefusalCode.BUSY, out);
+            }
+            if (kind == MessageKind.REQUEST) {
+                return send(request, request.items(), out);
             }
             if (kind == MessageKind.SNAPSHOTS && snapshots != null) {
                 return offer(request, snapshots.offered(peer, request.lease()), out);
@@ -266,15 +266,21 @@ public final class FileServer implements AutoCloseable {
     private boolean hold(ProvenRequest request, HoldHandler holds, WatchedChannel out)
             throws IOException, WireException {
         NodeId peer = request.client();
-        try (Permits.Permit permit = capacity.holds.enter(peer)) {
+        List<FileToHold> files = request.filesToHold();
+        try (Permits.Permit permit = paused ? null : capacity.holds.enter(peer)) {
             if (permit != null) {
-                List<HoldAnswer> responses = holdFiles(holds, peer, request.filesToHold());
+                List<HoldAnswer> responses = holdFiles(holds, peer, files);
                 sendWatched(request.response().held(responses), ServeConfig.STALL_TIMEOUT, out);
                 return true;
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new InterruptedIOException("Interrupted while files were fetched for " + peer);
+        } finally {
+            // Dropped bytes count too. They are charged last, so that a hold does not wait for its own bytes.
+            files.stream()
+                    .filter(file -> file.inline() != null)
+                    .forEach(file -> capacity.incoming.charge(peer, (int) file.sizeBytes()));
         }
         return rejectAll(request, RefusalCode.BUSY, out);
     }

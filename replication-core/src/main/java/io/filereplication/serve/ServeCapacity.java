@@ -52,6 +52,7 @@ public final class ServeCapacity {
     /** The socket's buffer still holds bytes for this long after a slow send has returned. */
     private static final Duration SLOW_SEND_MEMORY = Duration.ofSeconds(30);
 
+    final BandwidthLimits<NodeId> incoming;
     final BandwidthLimits<NodeId> outgoing;
     final Scheduler scheduler;
     final TransferBuffers buffers = new TransferBuffers();
@@ -94,10 +95,16 @@ public final class ServeCapacity {
     /**
      * Creates the shared capacity with all permits free.
      *
+     * @param incoming bandwidth limit for the inline bytes of hold requests, shared with the fetchers
      * @param outgoing bandwidth limit for outgoing bytes
      * @param scheduler runs the timeouts of responses; its creator closes it after the servers
      */
-    public ServeCapacity(ServeConfig config, BandwidthLimits<NodeId> outgoing, Scheduler scheduler) {
+    public ServeCapacity(
+            ServeConfig config,
+            BandwidthLimits<NodeId> incoming,
+            BandwidthLimits<NodeId> outgoing,
+            Scheduler scheduler) {
+        this.incoming = Objects.requireNonNull(incoming, "incoming");
         this.outgoing = Objects.requireNonNull(outgoing, "outgoing");
         this.scheduler = Objects.requireNonNull(scheduler, "scheduler");
         this.slowUntilNanos = scheduler.nanoTime();

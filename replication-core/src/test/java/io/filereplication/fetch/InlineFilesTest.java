@@ -2,6 +2,7 @@ package io.filereplication.fetch;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.filereplication.Attributes;
 import io.filereplication.FileEntry;
@@ -23,6 +24,8 @@ import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Small new files travel inside their hold request, and are received like a fetch. */
 class InlineFilesTest extends FetchFixture {
@@ -183,6 +186,23 @@ class InlineFilesTest extends FetchFixture {
         assertThat(put(1, 4 * KIB)).isOne();
     }
 
+    /** The fake voter drops all bytes. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void droppedInlineBytesCountAgainstTheIncomingLimit(boolean isPaused) {
+        peer.incoming.limitNode(OptionalLong.of(KIB));
+        if (isPaused) {
+            peer.server().pause();
+        }
+
+        assertThat(catchThrowable(() -> put(1, 4 * KIB)) != null).isEqualTo(isPaused);
+
+        scheduler.advance(Duration.ofMillis(3_900));
+        assertThat(peer.incoming.take(ME, 0)).isPositive();
+        scheduler.advance(Duration.ofMillis(200));
+        assertThat(peer.incoming.take(ME, 0)).isZero();
+    }
+
     @Test
     void aRequestWhoseInlineBytesWereChangedOnTheWayHasNoEffect() {
         network.onRequest(bytes -> {
@@ -201,8 +221,9 @@ class InlineFilesTest extends FetchFixture {
     }
 
     @Test
-    void inlineBytesNeedNoRequestAndCountAgainstTheIncomingLimit() throws Exception {
+    void inlineBytesNeedNoRequestAndWaitOnlyForTheBytesThatWereChargedBefore() throws Exception {
         incoming.limitNode(OptionalLong.of(KIB));
+        incoming.charge(PEER, 2 * KIB);
         int requests = network.sentRequests();
         long startNanos = scheduler.nanoTime();
 
@@ -212,7 +233,8 @@ class InlineFilesTest extends FetchFixture {
         }
 
         assertThat(network.sentRequests()).isEqualTo(requests);
-        assertThat(Duration.ofNanos(scheduler.nanoTime() - startNanos)).isGreaterThan(Duration.ofMillis(3_900));
+        assertThat(Duration.ofNanos(scheduler.nanoTime() - startNanos))
+                .isBetween(Duration.ofMillis(1_900), Duration.ofMillis(2_100));
     }
 
     @Test

@@ -35,6 +35,7 @@ public final class ServingNode {
     /** True if this node wants the requested files. */
     public boolean wants = true;
 
+    public final BandwidthLimits<NodeId> incoming;
     public final BandwidthLimits<NodeId> outgoing;
     private long restarts;
     public final ServeCapacity capacity;
@@ -44,8 +45,9 @@ public final class ServingNode {
     public ServingNode(NodeId id, Set<NodeId> members, ServeConfig config, ManualScheduler scheduler) {
         this.id = id;
         this.members.addAll(members);
+        this.incoming = new BandwidthLimits<>(scheduler);
         this.outgoing = new BandwidthLimits<>(scheduler);
-        this.capacity = new ServeCapacity(config, outgoing, scheduler);
+        this.capacity = new ServeCapacity(config, incoming, outgoing, scheduler);
         this.server = newServer(0);
     }
 
