@@ -19,6 +19,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
+import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServer;
@@ -167,6 +169,28 @@ class ProgressIT {
         cluster.await(
                 "n1 leads again",
                 () -> sick.leads(cluster.id()) && withoutEntries(sick).isEmpty());
+    }
+
+    @Test
+    void aLeaderThatHasGivenWayDoesNotWinAgainIfTheElectionTakesLong() throws Exception {
+        List<FaultyProxy> toFollowers = startBehindProxies(1).subList(1, 3);
+        Member sick = cluster.member(1);
+        cluster.await("n1 leads", () -> sick.leads(cluster.id()));
+        for (Member follower : cluster.followers()) {
+            follower.server()
+                    .leaderElectionManagement(LeaderElectionManagementRequest.newPause(
+                            ClientId.randomId(), follower.peer().getId(), cluster.id(), 0));
+        }
+
+        toFollowers.forEach(port -> port.dropLargeRequests(true));
+        var unused = commitLargeEntry(sick, 12);
+
+        // After 10 s without a leader, the followers are no longer ready.
+        cluster.await(
+                "n2 has had no leader for 20 s",
+                () -> status(cluster.member(2)).problemDetails().stream()
+                        .filter(problem -> problem.code() == Code.NO_LEADER)
+                        .anyMatch(problem -> Integer.parseInt(problem.facts().getOrDefault("seconds", "0")) >= 20));
     }
 
     @Test

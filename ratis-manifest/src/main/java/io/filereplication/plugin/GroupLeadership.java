@@ -1,6 +1,7 @@
 package io.filereplication.plugin;
 
 import io.filereplication.NodeId;
+import io.filereplication.Problem;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.manifest.Manifest;
 import io.filereplication.membership.Deliveries;
@@ -112,7 +113,7 @@ final class GroupLeadership implements Succession.Raft {
                 context.self(),
                 MemberTransport.of(context.self(), this::probedVoters, raft.client::send, raft.client::poll),
                 this::connect,
-                () -> !isStopping && health.isFit() && raft.isVoting());
+                () -> !isStopping && isFitToLead() && raft.isVoting());
         deliveries = new Deliveries(context.self(), raft.client::send);
         writerWait = raft.writer::stalledFor;
         succession = new Succession(reachability, this, context.newLog());
@@ -124,6 +125,13 @@ final class GroupLeadership implements Succession.Raft {
 
     private boolean isOfApplication() {
         return context.settings().manifest() != null;
+    }
+
+    /** A voter that only lacks a leader is fit. Otherwise a leader that has stepped down would soon stand again. */
+    private boolean isFitToLead() {
+        return ratis.problem().stream().allMatch(problem -> problem.details().code() == Problem.Code.NO_LEADER)
+                && manifest.stopped() == null
+                && health.diskProblem().isEmpty();
     }
 
     /** A closed group replies to nobody, so the reports of the others would look like a blocked port. */

@@ -212,9 +212,7 @@ public final class NodeHealth {
         return new RaftHealth.Problem(sentence, needsRestart, Code.DISK_FAILS.problem(sentence));
     }
 
-    /**
-     * Returns true if this node follows the log and its disks work. Only such a node is ready, or is made the leader.
-     */
+    /** Returns true if this node follows the log and its disks work. Only such a node is ready. */
     public boolean isFit() {
         return followsLog.getAsBoolean() && diskProblem().isEmpty();
     }

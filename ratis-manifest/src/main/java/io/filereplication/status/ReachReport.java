@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The voters to which a member can connect. A voter is in none of the sets while its state is uncertain.
  *
- * @param mayLead true if the member votes, applies the log, and is not stopping
+ * @param mayLead true if the member votes, can apply the log, and is not stopping
  * @param links the number of voters in {@code reached} that also reach the member
  * @param reached the voters that the member has just reached on both ports
  * @param raftBlocked the voters whose Raft port it has not reached for some seconds
