@@ -143,7 +143,7 @@ public final class FaultyProxy implements AutoCloseable {
     }
 
     /** Stalls each connection as soon as its client sends several packets at once, like a link with a wrong MTU. */
-    void dropLargeRequests(boolean drops) {
+    public void dropLargeRequests(boolean drops) {
         dropsLargeRequests = drops;
     }
 
@@ -282,6 +282,7 @@ public final class FaultyProxy implements AutoCloseable {
                         passed.addAndGet(count);
                         meet(buffer, count);
                     } else if (dropsLargeRequests && count >= LARGE_REQUEST_BYTES) {
+                        touched.addAndGet(met == Fault.NONE ? 1 : 0);
                         met = Fault.STALL;
                     } else if (fatalText != null
                             && met == Fault.NONE

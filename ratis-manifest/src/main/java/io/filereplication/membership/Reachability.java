@@ -352,13 +352,15 @@ public final class Reachability {
     /**
      * Returns true if this node must leave the leadership to others, because its log entries reach no quorum. Returns
      * false if too few others could do better, because a group without a leader would also lose its readiness.
+     *
+     * @param previous the old half of a joint configuration, or an empty set. Entries need a quorum of each half. The
+     *     old half elects the successor, because the entry with the joint configuration is among the blocked ones
      */
-    public boolean isUnableToReplicate() {
+    public boolean isUnableToReplicate(Set<NodeId> current, Set<NodeId> previous) {
         if (select(peer -> peer.dropsEntries).isEmpty()) {
             return false;
         }
-        Set<NodeId> all = new HashSet<>(others());
-        all.add(self);
+        Set<NodeId> all = previous.isEmpty() ? current : previous;
         Collection<ReachReport> reports = reports();
         ReachReport own = report();
         Set<NodeId> able = new HashSet<>(all);
@@ -366,7 +368,7 @@ public final class Reachability {
         reports.stream()
                 .filter(report -> !report.mayLead() || !deliversToQuorum(report, all))
                 .forEach(report -> able.remove(report.id()));
-        return 2 * able.size() > all.size() && !deliversToQuorum(own, all);
+        return 2 * able.size() > all.size() && !(deliversToQuorum(own, all) && deliversToQuorum(own, current));
     }
 
     /** Another voter must confirm the silence, because the fault may be in this node's own link. */
