@@ -28,6 +28,12 @@ EPISODES = 4
 JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
 # The number and the size of the files that one member writes in one change.
 TREES = [(1, 1024), (1, 1024), (60, 100), (300, 10), (1, 200_000)]
+# With these settings, a member that misses a few changes needs a snapshot.
+FREQUENT_SNAPSHOTS = {"raft.server.snapshot.auto.trigger.enabled": "true", "raft.server.snapshot.auto.trigger.threshold": 8,
+                      "raft.server.log.segment.size.max": "4KB", "raft.server.log.preallocated.size": "4KB", "raft.server.log.purge.gap": 1,
+                      "raft.server.log.purge.upto.snapshot.index": "true", "raft.server.log.purge.preservation.log.num": 0}
+# Empty files with long names enlarge that snapshot, so that it takes about 10 s at 256 kbit/s.
+LONG_NAMES, SNAPSHOT_BYTES = 1000, 330_000
 # The status may lag behind the network, so a wrong claim counts only if this many samples in a row have it.
 WRONG_SAMPLES = 3
 
@@ -75,12 +81,12 @@ class Limits:
         loaded_round_trip = self.round_trip + (0.6 if self.mbit < 10 else 0)
         return 1 + 3 * loaded_round_trip + 0.4 * self.loss_percent
 
-    def rsync_seconds(self, trees):
-        """Estimates the copies to the three other members. Under loss, TCP's rate follows the formula of Mathis et al."""
+    def rsync_seconds(self, trees, snapshot_bytes):
+        """Estimates the copies to the three other members, and one snapshot. Under loss, TCP's rate follows the formula of Mathis et al."""
         rate = self.mbit * 1e6 / 8
         if self.loss_percent and self.round_trip:
             rate = min(rate, 3 * 1448 * 1.22 / (self.round_trip * math.sqrt(self.loss_percent / 100)))
-        return 6 * self.round_trip + 3 * sum(count * (size + 100) for count, size in trees) / rate
+        return 6 * self.round_trip + (snapshot_bytes + 3 * sum(count * (size + 100) for count, size in trees)) / rate
 
 
 class Wire:
@@ -127,8 +133,9 @@ class Commands:
 
 
 class Cluster:
-    def __init__(self, home, commands, jars, is_embedded, election_timeout):
+    def __init__(self, home, commands, jars, is_embedded, election_timeout, forces_snapshots):
         self.home, self.commands, self.jars, self.is_embedded = home, commands, jars, is_embedded
+        self.forces_snapshots = forces_snapshots
         self.processes = {}
         home.mkdir()
         commands.run("secret", "generate", home / "secret")
@@ -140,6 +147,8 @@ class Cluster:
             settings = {"node.id": f"n{member}", "node.peers": ",".join(f"n{each}=10.77.0.{each}:{RAFT}:{DATA}" for each in listed),
                         "raft.server.rpc.timeout.min": f"{election_timeout * 1000:.0f}ms",
                         "raft.server.rpc.timeout.max": f"{election_timeout * 2000:.0f}ms"}
+            if forces_snapshots:
+                settings |= FREQUENT_SNAPSHOTS
             if member == LISTENER:
                 settings |= {"node.role": "listener", "node.join": "true"}
             (directory / ("server.properties" if is_embedded else "node.properties")).write_text(
@@ -176,6 +185,17 @@ class Cluster:
         status = self.status(member)
         return status.get("fully_caught_up") and status["caught_up_index"] >= index
 
+    def enlarge_manifest(self):
+        source = self.home / "long-names"
+        source.mkdir()
+        for _ in range(LONG_NAMES):
+            (source / os.urandom(125).hex()).touch()
+        if not holds_by(time.time() + 180, lambda: self.command(1, "sync", source, "long-names/")[0] and self.is_well()):
+            raise TimeoutError(f"The group has not written: {self.command(1, 'status')[1]}")
+
+    def installed_snapshots(self):
+        return sum(len(re.findall("has installed snapshot|the leader's snapshot .* is in place", log.read_text())) for log in self.home.glob("*.log"))
+
     def is_well(self):
         return all(self.is_ready(member, 0) for member in MEMBERS) and self.command(1, "status", "--check")[0]
 
@@ -193,8 +213,8 @@ class Episode:
         # The seed chooses among roles, because it cannot choose the leader.
         self.roles = sorted(MEMBERS, key=lambda member: cluster.status(member).get("role") != "leader")
         self.trees = {voter: self.random.choice(TREES) for voter in self.roles[:3]}
-        self.returning = self.random.choice([None] * 6 + self.roles[1:])
-        self.bound = 30 + 3 * limits.rsync_seconds(self.trees.values())
+        self.returning = self.random.choice([None] * (0 if cluster.forces_snapshots else 6) + self.roles[1:])
+        self.bound = 30 + 3 * limits.rsync_seconds(self.trees.values(), SNAPSHOT_BYTES if cluster.forces_snapshots else 0)
         self.slow_down_links()
         self.fault = self.random.choice([lambda: "no further fault", self.break_links, self.break_links, self.break_connections])()
 
@@ -279,8 +299,7 @@ class Episode:
     def describe(self, member):
         return self.cluster.command(member, "status")[1][:2000]
 
-    def check_writes(self, pool):
-        deadline = time.time() + self.bound
+    def check_writes(self, pool, deadline):
         writes = {voter: pool.submit(self.write, voter, f"n{voter}", tree, deadline) for voter, tree in self.trees.items()}
         writes.pop(self.cut_off, None)
         done, _ = concurrent.futures.wait(writes.values(), self.bound)
@@ -288,8 +307,7 @@ class Episode:
             if write not in done or not write.result():
                 self.violated(f"rule 1: n{voter} has not written\n{self.describe(voter)}")
 
-    def check_readiness(self):
-        deadline = time.time() + self.bound
+    def check_readiness(self, deadline):
         index = max(self.cluster.status(voter).get("applied_index", 0) for voter in VOTERS if voter != self.cut_off)
         for member in MEMBERS:
             if member != self.cut_off and not holds_by(deadline, lambda: self.cluster.is_ready(member, index)):
@@ -303,9 +321,10 @@ class Episode:
         self.log(f"n{self.roles[0]} leads; {self.fault}; returning: {self.returning}; trees: {self.trees}; bound: {self.bound:.0f} s")
         if self.returning:
             self.cluster.kill(self.returning)
-            if not self.write(self.roles[0], "missed", (20, 1024), time.time() + self.bound):
+            changes = 10 if self.cluster.forces_snapshots else 1
+            if not all(self.write(self.roles[0], f"missed-{each}", (20 // changes, 1024), time.time() + self.bound) for each in range(changes)):
                 self.violated("rule 1: the leader has not written while one member was down")
-        term = self.term()
+        term, snapshots = self.term(), self.cluster.installed_snapshots()
         wire.apply(self.rules)
         if self.returning:
             self.cluster.start(self.returning)
@@ -314,11 +333,12 @@ class Episode:
             watchers = [pool.submit(self.watch_status, member) for member in MEMBERS]
             try:
                 begin = time.time()
-                self.check_writes(pool)
+                self.check_writes(pool, begin + self.bound)
                 written = time.time()
                 if not self.violations:
-                    self.check_readiness()
-                self.log(f"writes {written - begin:.0f} s, readiness {time.time() - written:.0f} s more, {self.term() - term} new terms")
+                    self.check_readiness(begin + self.bound)
+                self.log(f"writes {written - begin:.0f} s, readiness {time.time() - written:.0f} s more, {self.term() - term} new terms, "
+                         f"{self.cluster.installed_snapshots() - snapshots} snapshots")
             finally:
                 self.is_over = True
                 wire.apply([])
@@ -341,11 +361,13 @@ def search(builds, seeds):
         seed, _, only = selection.partition(".")
         choose = random.Random(seed).choice
         limits = Limits(choose([0.256, 1, 4, 100]), choose([0, 0.04, 0.2, 0.6]), choose([0, 0, 1, 5]))
-        is_embedded = int(seed) % 2 == 1
+        is_embedded, forces_snapshots = int(seed) % 2 == 1, int(seed) % 4 >= 2
         print(f"seed {seed}: {'embedded' if is_embedded else 'stand-alone'}, {limits}, election timeout {limits.election_timeout():.1f} s", flush=True)
-        with contextlib.closing(Cluster(home / selection, commands, jars, is_embedded, limits.election_timeout())) as cluster:
+        with contextlib.closing(Cluster(home / selection, commands, jars, is_embedded, limits.election_timeout(), forces_snapshots)) as cluster:
             if not holds_by(time.time() + 180, cluster.is_well):
                 raise TimeoutError(f"The group has not started: {cluster.command(1, 'status')[1]}")
+            if forces_snapshots:
+                cluster.enlarge_manifest()
             names = [selection] if only else [f"{seed}.{number}" for number in range(EPISODES)]
             failed += [name for name in names if not Episode(name, cluster, limits).run(wire)]
     if not failed:
