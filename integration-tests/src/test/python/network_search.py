@@ -30,7 +30,7 @@ JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:
 TREES = [(1, 1024), (1, 1024), (60, 100), (300, 10), (1, 200_000)]
 # With these settings, a member that misses a few changes needs a snapshot.
 FREQUENT_SNAPSHOTS = {"raft.server.snapshot.auto.trigger.enabled": "true", "raft.server.snapshot.auto.trigger.threshold": 8,
-                      "raft.server.log.segment.size.max": "4KB", "raft.server.log.preallocated.size": "4KB", "raft.server.log.purge.gap": 1,
+                      "raft.server.log.segment.size.max": 256, "raft.server.log.preallocated.size": "4KB", "raft.server.log.purge.gap": 1,
                       "raft.server.log.purge.upto.snapshot.index": "true", "raft.server.log.purge.preservation.log.num": 0}
 # Empty files with long names enlarge that snapshot, so that it takes about 10 s at 256 kbit/s.
 LONG_NAMES, SNAPSHOT_BYTES = 1000, 330_000
