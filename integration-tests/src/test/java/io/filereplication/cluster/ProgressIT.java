@@ -196,6 +196,23 @@ class ProgressIT {
                         .anyMatch(problem -> Integer.parseInt(problem.facts().getOrDefault("seconds", "0")) >= 20));
     }
 
+    /** The restarted voter cannot become ready under this leader, but it votes. */
+    @Test
+    void aLeaderWhoseLargePacketsAreDroppedGivesWayAfterAVoterHasRestarted() throws Exception {
+        List<FaultyProxy> toFollowers = startBehindProxies(1).subList(1, 3);
+        Member sick = cluster.member(1);
+        cluster.await("n1 leads", () -> sick.leads(cluster.id()));
+        cluster.stop(3);
+
+        toFollowers.get(0).dropLargeRequests(true);
+        var unused = commitLargeEntry(sick, 12);
+        cluster.await("the connection to n2 stalls", () -> toFollowers.get(0).touched() > 0);
+        toFollowers.get(1).dropLargeRequests(true);
+        cluster.member(3).start(sick.division(cluster.id()).getGroup());
+
+        put(cluster.member(2), "second");
+    }
+
     /** The joint configuration waits behind the large entry, so only the leader has it. */
     @ParameterizedTest
     @ValueSource(ints = {1, 3})
