@@ -23,7 +23,6 @@ import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftPeer;
-import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.statemachine.StateMachine;
@@ -33,8 +32,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
 /** Writes resume although a member or a connection that has stopped advancing still replies to heartbeats. */
 @Tag("slow")
@@ -210,32 +207,6 @@ class ProgressIT {
         toFollowers.get(1).dropLargeRequests(true);
         cluster.member(3).start(sick.division(cluster.id()).getGroup());
 
-        put(cluster.member(2), "second");
-    }
-
-    /** The joint configuration waits behind the large entry, so only the leader has it. */
-    @ParameterizedTest
-    @ValueSource(ints = {1, 3})
-    void aLeaderWhoseLargePacketsAreDroppedGivesWayDuringTheRemovalOfAVoter(int removed) throws Exception {
-        List<FaultyProxy> toFollowers = startBehindProxies(1).subList(1, 3);
-        Member sick = cluster.member(1);
-        cluster.await("n1 leads", () -> sick.leads(cluster.id()));
-        RaftServer.Division division = sick.division(cluster.id());
-        List<RaftPeer> remaining = division.getRaftConf().getCurrentPeers().stream()
-                .filter(peer -> !peer.equals(cluster.peer(removed)))
-                .toList();
-
-        toFollowers.forEach(port -> port.dropLargeRequests(true));
-        var unused = commitLargeEntry(sick, 12);
-        cluster.await("both connections stall", () -> toFollowers.stream().allMatch(port -> port.touched() > 0));
-        var unusedToo = sick.server()
-                .setConfigurationAsync(new SetConfigurationRequest(
-                        ClientId.randomId(), sick.peer().getId(), cluster.id(), 0, remaining));
-        cluster.await(
-                "the configuration is joint",
-                () -> !division.getRaftConf().getPreviousPeers().isEmpty());
-
-        sick.expectDeath(); // Ratis closes a candidate that its own configuration does not list
         put(cluster.member(2), "second");
     }
 

@@ -150,12 +150,6 @@ public final class RaftMembership implements Membership, DataStreamAddresses {
                 : configuration.getCurrentPeers(role).stream().map(this::where).toList();
     }
 
-    /** The voters of the old half of a joint configuration. Empty at other times. */
-    public Collection<RaftPeer> previousVoters() {
-        RaftConfiguration configuration = configuration();
-        return configuration == null ? List.of() : configuration.getPreviousPeers(RaftPeerRole.FOLLOWER);
-    }
-
     /** Returns {@code member} with the addresses that this node uses for it. */
     public RaftPeer where(RaftPeer member) {
         RaftPeer moved = addresses.get(member.getId());

@@ -352,15 +352,13 @@ public final class Reachability {
     /**
      * Returns true if this node must leave the leadership to others, because its log entries reach no quorum. Returns
      * false if too few others could do better, because a group without a leader would also lose its readiness.
-     *
-     * @param previous the old half of a joint configuration, or an empty set. Entries need a quorum of each half. The
-     *     old half elects the successor, because the entry with the joint configuration is among the blocked ones
      */
-    public boolean isUnableToReplicate(Set<NodeId> current, Set<NodeId> previous) {
+    public boolean isUnableToReplicate() {
         if (select(peer -> peer.dropsEntries).isEmpty()) {
             return false;
         }
-        Set<NodeId> all = previous.isEmpty() ? current : previous;
+        Set<NodeId> all = new HashSet<>(others());
+        all.add(self);
         Collection<ReachReport> reports = reports();
         ReachReport own = report();
         Set<NodeId> able = new HashSet<>(all);
@@ -368,7 +366,7 @@ public final class Reachability {
         reports.stream()
                 .filter(report -> !report.mayLead() || !deliversToQuorum(report, all))
                 .forEach(report -> able.remove(report.id()));
-        return 2 * able.size() > all.size() && !(deliversToQuorum(own, all) && deliversToQuorum(own, current));
+        return 2 * able.size() > all.size() && !deliversToQuorum(own, all);
     }
 
     /** Another voter must confirm the silence, because the fault may be in this node's own link. */

@@ -22,7 +22,6 @@ import io.filereplication.workaround.PendingTransferFix;
 import io.filereplication.workaround.QuorumLimitsFix;
 import io.filereplication.workaround.StaleConnectionFix;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -36,7 +35,6 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.proto.RaftProtos.RaftPeerRole;
 import org.apache.ratis.proto.RaftProtos.ServerRpcProto;
@@ -136,22 +134,11 @@ final class GroupLeadership implements Succession.Raft {
                 && health.diskProblem().isEmpty();
     }
 
-    /**
-     * The voters of both halves of a joint configuration. A leader also probes them while it removes itself. A closed
-     * group replies to nobody, so the reports of the others would look like a blocked port.
-     */
+    /** A closed group replies to nobody, so the reports of the others would look like a blocked port. */
     private List<RaftPeer> probedVoters() {
-        List<RaftPeer> voters = new ArrayList<>(members.peers(RaftPeerRole.FOLLOWER));
-        voters.addAll(members.previousVoters());
-        return context.running() != null && (members.voters().contains(context.self()) || isLeader())
-                ? voters
-                : List.of();
-    }
-
-    private boolean isUnableToReplicate() {
-        return reachability.isUnableToReplicate(
-                members.voters(),
-                members.previousVoters().stream().map(RaftIds::nodeId).collect(Collectors.toSet()));
+        return context.running() == null || !members.voters().contains(context.self())
+                ? List.of()
+                : members.peers(RaftPeerRole.FOLLOWER);
     }
 
     private CompletableFuture<?> connect(NodeId voter) {
@@ -274,7 +261,7 @@ final class GroupLeadership implements Succession.Raft {
                 PendingTransferFix.apply(division);
             }
         }
-        participation.abstainFromVotes(isLogStuck() || isUnableToReplicate());
+        participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());
         if (!isStopping) {
             if (!isOfApplication()) {
                 reachability.probe(
@@ -327,7 +314,7 @@ final class GroupLeadership implements Succession.Raft {
         if (manifest.stopped() != null) {
             return "this release does not understand the log";
         }
-        if (isUnableToReplicate()) {
+        if (reachability.isUnableToReplicate()) {
             return "its log entries reach no quorum";
         }
         return isLogStuck() ? "the disk of the log hangs" : null;

@@ -40,8 +40,6 @@ final class SuccessionTest {
     private final Set<Integer> lowPriority = new HashSet<>();
     private final List<Integer> transfers = new ArrayList<>();
     private final Random random = new Random(1);
-    private Set<Integer> oldHalf = Set.of();
-    private Set<Integer> newHalf = Set.of();
     private int leader = 1;
     private int stepDowns;
     private boolean transfersFail;
@@ -56,10 +54,6 @@ final class SuccessionTest {
 
     private static NodeId id(int number) {
         return NodeId.of("n" + number);
-    }
-
-    private static Set<NodeId> ids(Set<Integer> numbers) {
-        return numbers.stream().map(SuccessionTest::id).collect(Collectors.toSet());
     }
 
     private static int number(NodeId id) {
@@ -89,10 +83,6 @@ final class SuccessionTest {
                     Set.of(),
                     false);
             reachability.setEntriesBlocked(deliveries.blocked());
-        }
-
-        boolean isUnableToReplicate() {
-            return reachability.isUnableToReplicate(ids(newHalf.isEmpty() ? nodes.keySet() : newHalf), ids(oldHalf));
         }
 
         private CompletableFuture<Node> connect(NodeId voter, Port port) {
@@ -131,7 +121,7 @@ final class SuccessionTest {
 
         @Override
         public @Nullable String handicap() {
-            if (isUnableToReplicate()) {
+            if (reachability.isUnableToReplicate()) {
                 return "its entries are lost";
             }
             return withHangingDisk.contains(self) ? "its disk hangs" : null;
@@ -222,29 +212,13 @@ final class SuccessionTest {
         assertThat(stepDowns).isOne();
         withPendingEntries.clear();
         runRounds(100);
-        assertThat(nodes.get(1).isUnableToReplicate()).isTrue();
+        assertThat(nodes.get(1).reachability.isUnableToReplicate()).isTrue();
         assertThat(problems(2)).singleElement().asString().contains("n2 gets no log entries from n1", "MTU");
 
         droppingLargePackets.clear();
         runRounds(3);
-        assertThat(nodes.get(1).isUnableToReplicate()).isFalse();
+        assertThat(nodes.get(1).reachability.isUnableToReplicate()).isFalse();
         assertThat(problems(2)).isEmpty();
-    }
-
-    /** Each digit is a voter. */
-    @ParameterizedTest
-    @CsvSource({"123, 145, 23, 1", "123, 145, 45, 1", "123, 145, 24, 0", "123, 12, 23, 1", "12, 123, 23, 0"})
-    void aLeaderStepsDownIfItsEntriesMissOneHalfOfAJointConfigurationAndTheOldHalfCanElect(
-            String before, String after, String missed, int expectedStepDowns) {
-        oldHalf = before.chars().mapToObj(digit -> digit - '0').collect(Collectors.toSet());
-        newHalf = after.chars().mapToObj(digit -> digit - '0').collect(Collectors.toSet());
-        start(Math.max(Collections.max(oldHalf), Collections.max(newHalf)));
-        transfersFail = true;
-        dropEntries(1, missed.chars().map(digit -> digit - '0').toArray());
-
-        runRounds(30);
-
-        assertThat(stepDowns).isEqualTo(expectedStepDowns);
     }
 
     @Test
@@ -364,7 +338,7 @@ final class SuccessionTest {
         dropEntries(1, 2, 3);
         dropEntries(2, 1, 3);
         runRounds(20);
-        assertThat(nodes.values()).noneMatch(node -> node.isUnableToReplicate());
+        assertThat(nodes.values()).noneMatch(node -> node.reachability.isUnableToReplicate());
     }
 
     @Test
