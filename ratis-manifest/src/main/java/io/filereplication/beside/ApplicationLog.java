@@ -37,7 +37,7 @@ public record ApplicationLog(
     private static final int MAX_CHANGES = 32;
 
     /** A log has no identity, so another group with the same changes at the same indexes looks the same. */
-    enum Match {
+    private enum Match {
         SAME,
         DIFFERENT,
         UNKNOWN
@@ -173,7 +173,7 @@ public record ApplicationLog(
     }
 
     /** Compares this log with the {@link #changes} of an earlier one, at the indexes that both cover. */
-    Match match(NavigableMap<Long, Integer> earlier) {
+    private Match match(NavigableMap<Long, Integer> earlier) {
         if (configurations.isEmpty() || earlier.isEmpty()) {
             return Match.UNKNOWN;
         }
@@ -205,6 +205,11 @@ public record ApplicationLog(
         boolean endsWithRemoval = changes().lastKey().equals(earlier.lastKey())
                 && !Trail.ids(lastVoters()).contains(self);
         return newest().index() < earlier.lastKey() || endsWithRemoval;
+    }
+
+    /** Returns true if this log adds {@code self} again, and does not contradict the {@code earlier} changes. */
+    boolean mayContinue(NavigableMap<Long, Integer> earlier, RaftPeerId self) {
+        return hasAddedAgain(self) && match(earlier) != Match.DIFFERENT;
     }
 
     private Configuration newest() {

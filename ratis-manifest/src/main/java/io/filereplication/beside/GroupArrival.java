@@ -23,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  * <ol>
  *   <li>Its own record is about this group, because the group has kept its log here, or replays that log and adds this
  *       server again.
- *   <li>The file group has this server as a voter, or the application's group knows it as a former member.
+ *   <li>The file group has this server as a voter, or the application's group knows it as a former member, and no
+ *       member knows another history.
  *   <li>A member of the group knows the history, or else a former member does.
  *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then return.
  *   <li>Nobody has files, so the voters bootstrap a new history. A silent voter may have the only log, so a bootstrap
@@ -277,15 +278,9 @@ final class GroupArrival {
             return waitFor("until " + Survey.names(List.copyOf(awaited))
                     + " can name their members: start the servers that are down");
         }
-        return files.isEmpty() && mayHaveAddedAgain() ? acceptRecord() : new Step.Store(record.ofEarlierGroup());
-    }
-
-    /** Release 0.7.0 has stored no changes of members that could confirm the first membership. */
-    private boolean mayHaveAddedAgain() {
-        ApplicationLog log = facts.local().log();
-        return log != null
-                && log.hasAddedAgain(self)
-                && log.match(record.trail().changes()) == ApplicationLog.Match.UNKNOWN;
+        boolean continues =
+                files.isEmpty() && log != null && log.mayContinue(record.trail().changes(), self);
+        return continues ? acceptRecord() : new Step.Store(record.ofEarlierGroup());
     }
 
     /** The replies of the group's first voters, if this server has left the group of its record to exactly those. */

@@ -126,8 +126,10 @@ public record GroupRecord(
         if (!next.ownsFiles()) {
             return next;
         }
-        boolean isSettled = own != null && own.phase() == Replica.Phase.SETTLED && !next.replays(self, local.log());
-        if (isSettled && Replica.hasReached(files, Replica.Phase.SETTLED)) {
+        if (own != null
+                && own.phase() == Replica.Phase.SETTLED
+                && Replica.hasReached(files, Replica.Phase.SETTLED)
+                && !next.replays(self, local.log())) {
             next = next.with(next.trail.since(own.index()))
                     .with(next.origin.withoutReturn())
                     .updated(self, local.log(), false);
@@ -183,9 +185,9 @@ public record GroupRecord(
         if (!log.isCaughtUp() && !isRemoved) {
             return this;
         }
-        // A later group may have listed this server without ever reaching it.
-        if (log.hasAddedAgain(self) && log.match(trail.changes()) == ApplicationLog.Match.SAME) {
-            return with(origin.checked());
+        if (log.mayContinue(trail.changes(), self)) {
+            // A later group may have listed this server without ever reaching it, so a member asks the voters first.
+            return isRemoved ? with(origin.checked()) : this;
         }
         // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.
         return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup();

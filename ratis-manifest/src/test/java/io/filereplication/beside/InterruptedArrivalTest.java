@@ -19,6 +19,7 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Rare sequences that {@link GroupSimulation} has found. They are scripted, because each change alters its seeds. */
@@ -244,11 +245,17 @@ class InterruptedArrivalTest {
     }
 
     @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void aFounderThatWasNeverReachedJoinsWithoutTheFilesOfAnEarlierGroup(boolean isUpgraded) {
-        create(n1);
+    @CsvSource({"1, false", "1, true", "3, false"})
+    void aFounderThatWasNeverReachedJoinsWithoutTheFilesOfAnEarlierGroup(int earlierVoters, boolean isUpgraded) {
+        FakeServer[] earlier = cluster.servers.subList(0, earlierVoters).toArray(FakeServer[]::new);
+        create(earlier);
         assertServesGroup(n1);
-        delete(n1);
+        delete(earlier);
+        cluster.isDeleted = true;
+        for (FakeServer server : List.of(n2, n3)) {
+            await(server.owner.delete(server.new Group(false), false, () -> true)::isDone);
+        }
+        cluster.isDeleted = false;
         forgetFiles();
         if (isUpgraded) {
             upgrade(n1);
