@@ -51,6 +51,7 @@ public final class Reachability {
     private final MemberTransport voters;
     private final Function<NodeId, CompletableFuture<?>> dataPort;
     private final BooleanSupplier mayLead;
+    private final BooleanSupplier isElectable;
 
     /** Guarded by this object, like the fields of its values. */
     private final Map<NodeId, Peer> peers = new TreeMap<>();
@@ -124,11 +125,13 @@ public final class Reachability {
             NodeId self,
             MemberTransport voters,
             Function<NodeId, CompletableFuture<?>> dataPort,
-            BooleanSupplier mayLead) {
+            BooleanSupplier mayLead,
+            BooleanSupplier isElectable) {
         this.self = self;
         this.voters = voters;
         this.dataPort = dataPort;
         this.mayLead = mayLead;
+        this.isElectable = isElectable;
     }
 
     /**
@@ -228,10 +231,12 @@ public final class Reachability {
     /** Returns this node's report of which voters it can reach. */
     public ReachReport report() {
         boolean isFit = mayLead.getAsBoolean();
+        boolean mayWin = isElectable.getAsBoolean();
         synchronized (this) {
             return new ReachReport(
                     self,
                     isFit,
+                    mayWin,
                     select(peer -> peer.isReached()
                                     && reachesThis(
                                             peer, report -> report.reached().contains(self)))
@@ -364,7 +369,7 @@ public final class Reachability {
         Set<NodeId> able = new HashSet<>(all);
         able.removeIf(voter -> voter.equals(self) || isDown(voter, own, reports));
         reports.stream()
-                .filter(report -> !report.mayLead() || !deliversToQuorum(report, all))
+                .filter(report -> !report.isElectable() || !deliversToQuorum(report, all))
                 .forEach(report -> able.remove(report.id()));
         return 2 * able.size() > all.size() && !deliversToQuorum(own, all);
     }

@@ -113,7 +113,8 @@ final class GroupLeadership implements Succession.Raft {
                 context.self(),
                 MemberTransport.of(context.self(), this::probedVoters, raft.client::send, raft.client::poll),
                 this::connect,
-                () -> !isStopping && isFitToLead() && raft.isVoting());
+                () -> !isStopping && health.isFit() && raft.isVoting(),
+                () -> !isStopping && isFitForElection() && raft.mayVote());
         deliveries = new Deliveries(context.self(), raft.client::send);
         writerWait = raft.writer::stalledFor;
         succession = new Succession(reachability, this, context.newLog());
@@ -128,7 +129,7 @@ final class GroupLeadership implements Succession.Raft {
     }
 
     /** A voter that only lacks a leader is fit. Otherwise a leader that has stepped down would soon stand again. */
-    private boolean isFitToLead() {
+    private boolean isFitForElection() {
         return ratis.problem().stream().allMatch(problem -> problem.details().code() == Problem.Code.NO_LEADER)
                 && manifest.stopped() == null
                 && health.diskProblem().isEmpty();

@@ -253,9 +253,7 @@ final class GroupRaft {
     TermReport termReport() {
         RaftServer.Division division = context.division();
         UUID history = manifest.history();
-        return isCurrent() && isVoting() && division != null && history != null
-                ? TermReport.of(division, history)
-                : null;
+        return isVoting() && division != null && history != null ? TermReport.of(division, history) : null;
     }
 
     /** Returns null while the writer rejects calls, so that {@code awaitCurrent} fails at once with the same cause. */
@@ -263,8 +261,13 @@ final class GroupRaft {
         return writer.refusal().isPresent() ? null : termReport();
     }
 
-    /** Returns true if this process may vote, even before it is current. Takes no lock of Ratis. */
+    /** Returns true if this process is current and may vote. Takes no lock of Ratis. */
     boolean isVoting() {
+        return isCurrent() && mayVote();
+    }
+
+    /** Can be true before this process is current. Takes no lock of Ratis. */
+    boolean mayVote() {
         return !writer.replaced().isDone() && participation.standing().is(Standing.Kind.VOTING);
     }
 

@@ -212,7 +212,9 @@ public final class NodeHealth {
         return new RaftHealth.Problem(sentence, needsRestart, Code.DISK_FAILS.problem(sentence));
     }
 
-    /** Returns true if this node follows the log and its disks work. Only such a node is ready. */
+    /**
+     * Returns true if this node follows the log and its disks work. Only such a node is ready, or is made the leader.
+     */
     public boolean isFit() {
         return followsLog.getAsBoolean() && diskProblem().isEmpty();
     }

@@ -13,7 +13,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * The voters to which a member can connect. A voter is in none of the sets while its state is uncertain.
  *
- * @param mayLead true if the member votes, can apply the log, and is not stopping
+ * @param mayLead true if the member votes, applies the log, and is not stopping
+ * @param isElectable also true if the member only lacks a leader, or is not current yet after its start
  * @param links the number of voters in {@code reached} that also reach the member
  * @param reached the voters that the member has just reached on both ports
  * @param raftBlocked the voters whose Raft port it has not reached for some seconds
@@ -24,6 +25,7 @@ import org.jspecify.annotations.Nullable;
 public record ReachReport(
         NodeId id,
         boolean mayLead,
+        boolean isElectable,
         int links,
         Set<NodeId> reached,
         Set<NodeId> raftBlocked,
@@ -45,6 +47,7 @@ public record ReachReport(
                 .setReachReport(ReachProto.newBuilder()
                         .setId(id.value())
                         .setMayLead(mayLead)
+                        .setElectable(isElectable)
                         .setLinks(links)
                         .putAllSites(sites)
                         .addAllReached(names(reached))
@@ -68,6 +71,7 @@ public record ReachReport(
                     : new ReachReport(
                             NodeId.of(message.getId()),
                             message.getMayLead(),
+                            message.getElectable() || message.getMayLead(),
                             message.getLinks(),
                             StatusMessages.nodeIds(message.getReachedList()),
                             StatusMessages.nodeIds(message.getRaftBlockedList()),

@@ -37,6 +37,7 @@ final class SuccessionTest {
     private final Set<Integer> withOlderBuild = new HashSet<>();
     private final Set<Integer> ineligible = new HashSet<>();
     private final Set<Integer> withHangingDisk = new HashSet<>();
+    private final Set<Integer> catchingUp = new HashSet<>();
     private final Set<Integer> lowPriority = new HashSet<>();
     private final List<Integer> transfers = new ArrayList<>();
     private final Random random = new Random(1);
@@ -70,7 +71,11 @@ final class SuccessionTest {
         Node(int self) {
             this.self = self;
             reachability = new Reachability(
-                    id(self), this, voter -> connect(voter, Port.DATA), () -> !ineligible.contains(self));
+                    id(self),
+                    this,
+                    voter -> connect(voter, Port.DATA),
+                    () -> !ineligible.contains(self) && !catchingUp.contains(self),
+                    () -> !ineligible.contains(self));
             deliveries = new Deliveries(id(self), this::send);
             succession = new Succession(reachability, this, NodeLog.of(id(self), null, () -> 0));
         }
@@ -219,6 +224,18 @@ final class SuccessionTest {
         runRounds(3);
         assertThat(nodes.get(1).reachability.isUnableToReplicate()).isFalse();
         assertThat(problems(2)).isEmpty();
+    }
+
+    @Test
+    void votersThatAreCatchingUpCanReplaceALeaderButGetNoTransfer() {
+        catchingUp.addAll(Set.of(2, 3));
+        start(3);
+        dropEntries(1, 2, 3);
+
+        runRounds(15);
+
+        assertThat(stepDowns).isOne();
+        assertThat(transfers).isEmpty();
     }
 
     @Test
