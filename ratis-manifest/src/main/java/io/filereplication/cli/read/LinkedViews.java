@@ -169,7 +169,7 @@ final class LinkedViews {
             Path view = view(made.get(i));
             // A view was current until the next one was made.
             long replaced = Math.max(made.get(i + 1), firstMillis);
-            if (now - replaced > keepMillis && !view.getFileName().equals(current.getFileName())) {
+            if (now - replaced >= keepMillis && !view.getFileName().equals(current.getFileName())) {
                 Trees.deleteOldView(view, undeletable, warnings);
             }
         }

@@ -114,6 +114,9 @@ public final class ViewCommand extends ControlCommand {
             views.deleteExpired();
             long delayMillis = views.delayMillis();
             if (delayMillis == 0) {
+                if (isSlowed) {
+                    views.deleteExpired(); // The view that has used up the budget may have expired just now.
+                }
                 request(views.next());
             } else if (!isSlowed) {
                 isSlowed = true;
