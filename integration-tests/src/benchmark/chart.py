@@ -34,7 +34,7 @@ class Row(NamedTuple):
     @staticmethod
     def parse(match):
         name, far, size, unit, writers = match.groups()
-        special = {"all": "on all members", "follower": "on a follower", "1w": "1 writer"}
+        special = {"all": "all members write", "follower": "on a follower", "1w": "1 writer"}
         label = f"{size} {unit.upper()}iB, {special.get(writers, writers[:-1] + ' writers')}"
         is_small = unit == "k" and int(size) <= MAX_SMALL_KIB
         return Row(name, label, bool(far), "round_trips" if far and is_small else "share")
