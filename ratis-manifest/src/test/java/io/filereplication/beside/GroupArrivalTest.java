@@ -56,6 +56,11 @@ class GroupArrivalTest {
         return established(Referral.Source.RECORD, members);
     }
 
+    private static Facts facts(LocalGroup.Inspection local, GroupRecord record, Survey survey) {
+        return new Facts(
+                N1.getId(), FakeCluster.ID, LocalGroup.Kind.MANAGED, true, local, record, survey, null, null, Set.of());
+    }
+
     private static Step decide(@Nullable Referral ofN2, @Nullable Referral ofN3) {
         return decide(GroupRecord.NONE, LocalGroup.Stored.NOTHING, ofN2, ofN3);
     }
@@ -83,17 +88,7 @@ class GroupArrivalTest {
                 null,
                 null,
                 false);
-        Step step = NextStep.of(new Facts(
-                N1.getId(),
-                FakeCluster.ID,
-                LocalGroup.Kind.MANAGED,
-                true,
-                local,
-                record,
-                survey,
-                null,
-                null,
-                Set.of()));
+        Step step = NextStep.of(facts(local, record, survey));
         return step instanceof Step.Store store ? decide(store.record(), stored, ofN2, ofN3) : step;
     }
 
@@ -138,18 +133,7 @@ class GroupArrivalTest {
         GroupRecord record = waiting.with(Trail.EMPTY.with(ALL.all()));
         Survey survey = new Survey(Map.of(N2, survivor), Map.of(N3, new Survey.Silence("lost", true)));
 
-        assertThat(NextStep.of(new Facts(
-                        N1.getId(),
-                        FakeCluster.ID,
-                        LocalGroup.Kind.MANAGED,
-                        true,
-                        local,
-                        record,
-                        survey,
-                        null,
-                        null,
-                        Set.of())))
-                .isEqualTo(new Step.Store(record.withHistory(recovered)));
+        assertThat(NextStep.of(facts(local, record, survey))).isEqualTo(new Step.Store(record.withHistory(recovered)));
         assertThat(new Referral(Referral.Source.RECORD, record, false, true, APPLICATION, null)
                         .isOfAnotherGroup(recovered))
                 .as("the survivor keeps serving")
@@ -169,17 +153,8 @@ class GroupArrivalTest {
                 null,
                 null,
                 false);
-        Function<GroupRecord, Step> next = record -> NextStep.of(new Facts(
-                N1.getId(),
-                FakeCluster.ID,
-                LocalGroup.Kind.MANAGED,
-                true,
-                local,
-                record,
-                new Survey(Map.of(N2, other, N3, other), Map.of()),
-                null,
-                null,
-                Set.of()));
+        Function<GroupRecord, Step> next =
+                record -> NextStep.of(facts(local, record, new Survey(Map.of(N2, other, N3, other), Map.of())));
         GroupRecord doubted = joined.withHistory(HISTORY);
         var founded = new GroupRecord.Origin(false, true, Set.of(N1.getId(), N2.getId()), false);
 
@@ -195,17 +170,8 @@ class GroupArrivalTest {
         var files = new Replica(Replica.Phase.RUNNING, voters(N1, N2), -1, RaftPeerRole.FOLLOWER, false);
         var local = new LocalGroup.Inspection(
                 null, false, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.LOG, files, null, false);
-        Function<Referral, Optional<String>> reasonToServe = ofN2 -> Departure.reasonToServe(new Facts(
-                N1.getId(),
-                FakeCluster.ID,
-                LocalGroup.Kind.MANAGED,
-                true,
-                local,
-                GroupRecord.NONE.confirmed(null),
-                new Survey(Map.of(N2, ofN2, N3, earlier), Map.of()),
-                null,
-                null,
-                Set.of()));
+        Function<Referral, Optional<String>> reasonToServe = ofN2 -> Departure.reasonToServe(
+                facts(local, GroupRecord.NONE.confirmed(null), new Survey(Map.of(N2, ofN2, N3, earlier), Map.of())));
 
         assertThat(reasonToServe.apply(bootstrapping(N1, N2))).contains("that group is still on n2");
         assertThat(reasonToServe.apply(established())).isEmpty();

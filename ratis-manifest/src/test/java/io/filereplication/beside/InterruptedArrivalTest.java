@@ -72,13 +72,7 @@ class InterruptedArrivalTest {
         add(n3, voters());
         create(n1, n2);
         configure(n1, n2, n3);
-        n1.stop();
-        configure(n2, n3);
-        restart(n1);
-        remove(n1);
-        add(n1, voters());
-        configure(n1, n2, n3);
-        stalled.clear();
+        removeWhileDownAndAddAgain();
 
         assertServesGroup(n1);
     }
@@ -247,23 +241,7 @@ class InterruptedArrivalTest {
     @ParameterizedTest
     @CsvSource({"1, false", "1, true", "3, false"})
     void aFounderThatWasNeverReachedJoinsWithoutTheFilesOfAnEarlierGroup(int earlierVoters, boolean isUpgraded) {
-        FakeServer[] earlier = cluster.servers.subList(0, earlierVoters).toArray(FakeServer[]::new);
-        create(earlier);
-        assertServesGroup(n1);
-        delete(earlier);
-        cluster.isDeleted = true;
-        for (FakeServer server : List.of(n2, n3)) {
-            await(server.owner.delete(server.new Group(false), false, () -> true)::isDone);
-        }
-        cluster.isDeleted = false;
-        forgetFiles();
-        if (isUpgraded) {
-            upgrade(n1);
-        }
-        add(n2, voters(n1, n2, n3));
-        add(n3, voters(n1, n2, n3));
-        configure(n2, n3);
-        assertServesGroup(n2);
+        beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
 
         stalled.add(n1.peer.getId());
         add(n1, voters());
@@ -287,13 +265,7 @@ class InterruptedArrivalTest {
 
         stalled.add(n1.peer.getId());
         create(n1, n2, n3);
-        n1.stop();
-        configure(n2, n3);
-        restart(n1);
-        remove(n1);
-        add(n1, voters());
-        configure(n1, n2, n3);
-        stalled.clear();
+        removeWhileDownAndAddAgain();
 
         assertServesGroup(n1);
     }
@@ -546,6 +518,47 @@ class InterruptedArrivalTest {
         await(() -> founder.stored.state() == GroupRecord.State.LEFT);
         await(founder.owner.delete(founder.new Group(false), false, () -> true)::isDone);
         assertThat(founder.root).isNull();
+    }
+
+    /** Only n1 keeps the files of a deleted group. A later group lists n1, and removes it without ever reaching it. */
+    private void beginLaterGroupWithoutN1(int earlierVoters, boolean isUpgraded) {
+        FakeServer[] earlier = cluster.servers.subList(0, earlierVoters).toArray(FakeServer[]::new);
+        create(earlier);
+        assertServesGroup(n1);
+        delete(earlier);
+        deleteFiles(n2, n3);
+        forgetFiles();
+        if (isUpgraded) {
+            upgrade(n1);
+        }
+        createWithoutReachingN1();
+        assertServesGroup(n2);
+    }
+
+    private void createWithoutReachingN1() {
+        add(n2, voters(n1, n2, n3));
+        add(n3, voters(n1, n2, n3));
+        configure(n2, n3);
+    }
+
+    /** Call this while the group is deleted. */
+    private void deleteFiles(FakeServer... servers) {
+        cluster.isDeleted = true;
+        for (FakeServer server : servers) {
+            await(server.owner.delete(server.new Group(false), false, () -> true)::isDone);
+        }
+        cluster.isDeleted = false;
+    }
+
+    /** The group of n1, n2 and n3 removes n1 while that server is down, and adds it again with a new log. */
+    private void removeWhileDownAndAddAgain() {
+        n1.stop();
+        configure(n2, n3);
+        restart(n1);
+        remove(n1);
+        add(n1, voters());
+        configure(n1, n2, n3);
+        stalled.clear();
     }
 
     /** Removes the group again when {@code server} has the log of {@code leader} up to {@code index}. */
