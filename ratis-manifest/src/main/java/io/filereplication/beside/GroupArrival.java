@@ -265,6 +265,10 @@ final class GroupArrival {
         if (!isCaughtUp) {
             return waitFor(untilMember());
         }
+        Optional<Set<RaftPeerId>> returning = returnThatAwaitsThisServer();
+        if (returning.isPresent()) {
+            return new Step.Store(record.with(GroupRecord.Origin.returningTo(returning.get())));
+        }
         Survey successors = successorsAmongFounders();
         if (successors.stream().anyMatch(this::hasReturnedWithoutOtherFiles)) {
             return acceptRecord();
@@ -281,6 +285,17 @@ final class GroupArrival {
         boolean continues =
                 files.isEmpty() && log != null && log.mayContinue(record.trail().changes(), self);
         return continues ? acceptRecord() : new Step.Store(record.ofEarlierGroup());
+    }
+
+    /** Returns the founders if a member waits for this one, which has joined late, to confirm their return. */
+    private Optional<Set<RaftPeerId>> returnThatAwaitsThisServer() {
+        return fellows.only(Trail.ids(members.all())).stream()
+                .filter(Referral::runsApplication)
+                .map(reply -> reply.record().origin())
+                .filter(origin -> origin.isUnchecked() && origin.returns())
+                .map(GroupRecord.Origin::founders)
+                .filter(founders -> founders.contains(self) && record.trail().endsWith(founders))
+                .findFirst();
     }
 
     /** The replies of the group's first voters, if this server has left the group of its record to exactly those. */

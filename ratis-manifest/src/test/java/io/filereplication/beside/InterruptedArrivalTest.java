@@ -254,6 +254,27 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
     }
 
+    @ParameterizedTest
+    @CsvSource({"false, false", "true, false", "false, true"})
+    void aFounderThatWasNeverReachedConfirmsTheReturnThatWaitsForIt(boolean isUpgraded, boolean getsSnapshot) {
+        create(n1, n2, n3);
+        assertServesGroup(n1);
+        delete(n1, n2, n3);
+        deleteFiles(n3);
+        if (isUpgraded) {
+            upgrade(n1);
+        }
+        createWithoutReachingN1();
+        if (getsSnapshot) {
+            Stream.of(n2, n3).map(server -> server.applicationLog).forEach(log -> log.start = log.committed.index);
+        }
+
+        add(n1, voters());
+        configure(n1, n2, n3);
+
+        assertServesGroup(n1);
+    }
+
     @Test
     void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
         create(n1, n2, n3);
