@@ -212,6 +212,11 @@ public record ApplicationLog(
         return hasAddedAgain(self) && match(earlier) != Match.DIFFERENT;
     }
 
+    /** Returns true if the {@code other} changes match this log, and go beyond both its first entry and {@code own}. */
+    boolean confirmsMoreOf(NavigableMap<Long, Integer> other, NavigableMap<Long, Integer> own) {
+        return match(other) == Match.SAME && other.lastKey() > (own.isEmpty() ? 0 : own.lastKey());
+    }
+
     private Configuration newest() {
         return configurations.get(configurations.size() - 1);
     }

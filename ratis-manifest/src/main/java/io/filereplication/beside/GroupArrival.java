@@ -282,9 +282,18 @@ final class GroupArrival {
             return waitFor("until " + Survey.names(List.copyOf(awaited))
                     + " can name their members: start the servers that are down");
         }
-        boolean continues =
-                files.isEmpty() && log != null && log.mayContinue(record.trail().changes(), self);
-        return continues ? acceptRecord() : new Step.Store(record.ofEarlierGroup());
+        return files.isEmpty() && log != null && continuesIn(log)
+                ? acceptRecord()
+                : new Step.Store(record.ofEarlierGroup());
+    }
+
+    /** The group's files may still be on a former member. One that has seen more of this log has the right history. */
+    private boolean continuesIn(ApplicationLog log) {
+        return log.mayContinue(record.trail().changes(), self)
+                && fellows.stream()
+                        .filter(facts::isForeign)
+                        .noneMatch(reply -> log.confirmsMoreOf(
+                                reply.record().trail().changes(), record.trail().changes()));
     }
 
     /** Returns the founders if a member waits for this one, which has joined late, to confirm their return. */

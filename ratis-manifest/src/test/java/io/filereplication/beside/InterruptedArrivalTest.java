@@ -275,6 +275,21 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
     }
 
+    @ParameterizedTest
+    @CsvSource({"1, true", "3, false"})
+    void aFounderThatWasNeverReachedTakesTheFilesOfMembersThatHaveJustLeft(int earlierVoters, boolean isUpgraded) {
+        beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
+
+        Stream.of(n1, n2, n3).forEach(server -> stalled.add(server.peer.getId()));
+        add(n1, voters());
+        configure(n1, n2, n3);
+        configure(n1);
+        Stream.of(n2, n3).forEach(this::remove);
+        stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
     @Test
     void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
         create(n1, n2, n3);
