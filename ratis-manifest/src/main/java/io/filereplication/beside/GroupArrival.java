@@ -338,6 +338,9 @@ final class GroupArrival {
         List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
         for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
             Referral reply = each.getValue();
+            if (hasLogOfAnotherHistory(reply)) {
+                continue;
+            }
             GroupRecord.Origin origin = reply.record().origin();
             boolean agrees = reply.source() == Referral.Source.MEMBERS
                     ? reply.runsApplication() && reply.hasLog()
@@ -357,6 +360,13 @@ final class GroupArrival {
         return 2 * (agreeing + undecided.size()) > founders.size()
                 ? waitFor("until " + Survey.names(undecided) + " can confirm that they return: add that group there")
                 : new Step.Store(record.withoutReturn());
+    }
+
+    /** Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. */
+    private boolean hasLogOfAnotherHistory(Referral reply) {
+        UUID own = stored == LocalGroup.Stored.LOG ? record.history() : null;
+        UUID other = reply.hasLog() ? reply.record().history() : null;
+        return own != null && other != null && !own.equals(other);
     }
 
     // Joining a file group that exists.

@@ -290,6 +290,20 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
     }
 
+    @ParameterizedTest
+    @CsvSource({"1, true", "3, false"})
+    void theFilesThatReturnAreThoseOfAMajorityOfTheLastVoters(int earlierVoters, boolean isUpgraded) {
+        beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
+        stalled.add(n1.peer.getId());
+        add(n1, voters());
+        configure(n1, n2, n3);
+        delete(n1, n2, n3);
+
+        create(n1, n2, n3);
+
+        assertServesGroup(n1);
+    }
+
     @Test
     void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
         create(n1, n2, n3);
