@@ -159,7 +159,7 @@ class LinkedViewsTest {
         make(10, 1);
         assertThat(views.delayMillis()).isEqualTo(keep.toMillis() + 1);
 
-        pass(keep.plusSeconds(1));
+        pass(Duration.ofMillis(views.delayMillis()));
         assertThat(present()).hasSize(1);
         assertThat(views.delayMillis()).isZero();
     }
