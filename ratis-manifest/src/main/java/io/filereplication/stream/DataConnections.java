@@ -101,7 +101,7 @@ public final class DataConnections implements AutoCloseable {
             }
             SilenceLimit silence = known == null
                     ? new SilenceLimit(timeouts.silenceLimit(), timeouts.acknowledgementTimeout())
-                    : known.silenceLimit();
+                    : known.nextSilenceLimit();
             RaftPeer target =
                     RaftPeer.newBuilder(member).setDataStreamAddress(address).build();
             fresh = new DataStreamConnection(
@@ -159,7 +159,7 @@ public final class DataConnections implements AutoCloseable {
     public synchronized boolean receivesSlowly() {
         long now = System.nanoTime();
         return connections.values().stream()
-                .anyMatch(each -> each.silenceLimit().isLinkSlow(now));
+                .anyMatch(each -> each.nextSilenceLimit().isLinkSlow(now));
     }
 
     /** Closes the idle connections, among them those of former members and groups. Call this regularly. */

@@ -58,7 +58,6 @@ final class DataStreamConnection {
     private final RaftProperties properties;
     private final @Nullable Parameters parameters;
     private final ThreadPoolExecutor connector;
-    private final SilenceLimit silenceLimit;
     private final Inflow inflow;
     private final Runnable onBroken;
     /**
@@ -86,7 +85,6 @@ final class DataStreamConnection {
             SilenceLimit silenceLimit,
             Runnable onBroken) {
         this.onBroken = onBroken;
-        this.silenceLimit = silenceLimit;
         this.inflow = new Inflow(silenceLimit);
         this.name = owner + "->" + peer.getId() + "-" + lane.name().toLowerCase(Locale.ROOT);
         this.peer = peer;
@@ -105,8 +103,8 @@ final class DataStreamConnection {
         return peer.getDataStreamAddress();
     }
 
-    SilenceLimit silenceLimit() {
-        return silenceLimit;
+    SilenceLimit nextSilenceLimit() {
+        return inflow.nextSilenceLimit();
     }
 
     /** Returns true if this connection leads to {@code address}, and bytes have arrived on it within {@code time}. */
@@ -140,6 +138,7 @@ final class DataStreamConnection {
             usedNanos = System.nanoTime();
             unsentRequests++;
         }
+        int requestBytes = request.remaining();
         CompletableFuture<DataStreamInput> sent = new CompletableFuture<>();
         var unused = sent.whenComplete((input, failure) -> onSent());
         try {
@@ -154,7 +153,7 @@ final class DataStreamConnection {
                     MAX_WAITING + " requests already wait for the connection " + name,
                     e);
         }
-        StreamResponse response = new StreamResponse(caller, sent, connectTimeout);
+        StreamResponse response = new StreamResponse(caller, sent, requestBytes, connectTimeout);
         caller.responses().add(response);
         return response;
     }
@@ -327,6 +326,9 @@ final class DataStreamConnection {
 
         private final Duration connectTimeout;
         private final long startNanos;
+        /** 0 once the first read has begun. */
+        private int requestBytes;
+
         private @Nullable DataStreamInput opened;
         /** A read without a reply yet. It is never cancelled, because its reply would then never be released. */
         private @Nullable CompletableFuture<ReferenceCountedObject<DataStreamReply>> pending;
@@ -340,7 +342,9 @@ final class DataStreamConnection {
          * Creates the response to a request. The request is sent when {@code opening} completes. Closing the response
          * before that cancels {@code opening}.
          */
-        StreamResponse(Caller caller, CompletableFuture<DataStreamInput> opening, Duration connectTimeout) {
+        StreamResponse(
+                Caller caller, CompletableFuture<DataStreamInput> opening, int requestBytes, Duration connectTimeout) {
+            this.requestBytes = requestBytes;
             this.caller = caller;
             this.opening = opening;
             this.connectTimeout = connectTimeout;
@@ -358,7 +362,8 @@ final class DataStreamConnection {
             }
             if (pending == null) {
                 pending = input.readAsync();
-                wait = inflow.startWait(System.nanoTime());
+                wait = inflow.startWait(requestBytes, System.nanoTime());
+                requestBytes = 0;
             }
             try {
                 ReferenceCountedObject<DataStreamReply> reply = awaitReply(pending, timeout);
@@ -400,6 +405,7 @@ final class DataStreamConnection {
             while (!awaitDone(read, Math.min(until - System.nanoTime(), nanosUntilSilent()))) {
                 if (nanosUntilSilent() <= 0) {
                     // Ratis does not report a reset of the connection.
+                    wait.timeOut(System.nanoTime());
                     broken();
                     long millis = TimeUnit.NANOSECONDS.toMillis(wait.silentNanos(System.nanoTime()));
                     throw new SilentPeerException("No data arrived on " + name + " for " + millis + " ms");

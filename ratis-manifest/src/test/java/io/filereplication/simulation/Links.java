@@ -43,7 +43,6 @@ final class Links {
     /** One TCP connection, with the rules of the real transport. A retired one closes after its last response. */
     final class Socket {
         private final Connection connection;
-        private final SilenceLimit silenceLimit;
         private final Inflow inflow;
         private double carriedBytes;
         private boolean isWithinMessage;
@@ -54,7 +53,6 @@ final class Links {
 
         private Socket(Connection connection, SilenceLimit silenceLimit) {
             this.connection = connection;
-            this.silenceLimit = silenceLimit;
             this.inflow = new Inflow(silenceLimit);
         }
 
@@ -203,7 +201,7 @@ final class Links {
             FetchConfig timeouts = FetchConfig.defaults();
             SilenceLimit limit = socket == null
                     ? new SilenceLimit(timeouts.silenceLimit(), timeouts.acknowledgementTimeout())
-                    : socket.silenceLimit;
+                    : socket.inflow.nextSilenceLimit();
             socket = new Socket(connection, limit);
             sockets.put(connection, socket);
         }

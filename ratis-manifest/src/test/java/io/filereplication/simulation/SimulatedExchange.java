@@ -49,6 +49,8 @@ final class SimulatedExchange implements PeerTransport.Response {
     private Inflow.@Nullable Wait wait;
 
     private boolean isWaiting;
+    /** 0 once the wait for the first message has begun. */
+    private int requestBytes;
 
     /** A message under way, and what happened to it. */
     private static final class Message {
@@ -84,6 +86,7 @@ final class SimulatedExchange implements PeerTransport.Response {
 
     /** Runs {@code onEnd} when the request has passed the links. */
     void carryRequest(int bytes, Runnable onEnd) {
+        requestBytes = bytes;
         network.links().carryRequest(socket, bytes, onEnd);
     }
 
@@ -199,7 +202,8 @@ final class SimulatedExchange implements PeerTransport.Response {
         long until = kernel.now() + timeout.toNanos();
         if (!isWaiting && network.links().exist()) {
             isWaiting = true;
-            wait = socket.inflow().startWait(kernel.now());
+            wait = socket.inflow().startWait(requestBytes, kernel.now());
+            requestBytes = 0;
         }
         while (true) {
             if (broken || closed) {
@@ -228,6 +232,7 @@ final class SimulatedExchange implements PeerTransport.Response {
             }
             socket.update();
             if (wait != null && wait.nanosUntilSilent(kernel.now()) <= 0) {
+                wait.timeOut(kernel.now());
                 socket.retire();
                 throw new SilentPeerException(server.id() + ": no data arrived");
             }

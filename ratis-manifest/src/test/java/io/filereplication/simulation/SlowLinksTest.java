@@ -110,6 +110,20 @@ final class SlowLinksTest {
         assertThat(4 * group.mostReceivedCopies()).isBetween(4.0, 5.1);
     }
 
+    /** No byte comes back before a whole request has arrived, so the peers look dead at the first timeout. */
+    @ParameterizedTest
+    @CsvSource({"3, 200", "3, 1000", "5, 200"})
+    void putsSucceedAlthoughTheirRequestsTakeLongerThanTheLimitOfSilence(int voters, int pathBytes) {
+        Group group = new Group(voters, voters, 256, 100);
+        group.run(() -> {
+            group.directory = ("x".repeat(199) + "/").repeat(pathBytes / 200);
+            group.put(1, 200, 1);
+            group.complaints.removeIf(complaint -> complaint.endsWith("for unreachable"));
+        });
+
+        assertThat(Duration.ofNanos(group.kernel.now())).isLessThan(Duration.ofMinutes(2));
+    }
+
     @ParameterizedTest
     @CsvSource({"3, 1000", "3, 256", "5, 256"})
     @Tag("slow")
@@ -184,6 +198,7 @@ final class SlowLinksTest {
         final Set<String> complaints = new TreeSet<>();
         final long bytesPerSecond;
         final int firstMembers;
+        String directory = "";
         int members;
         int openPuts;
         long fileBytes;
@@ -253,7 +268,7 @@ final class SlowLinksTest {
         }
 
         void beginPut(int origin, int kib) {
-            FilePath path = FilePath.of("file-" + paths.size());
+            FilePath path = FilePath.of(directory + "file-" + paths.size());
             byte[] content = world.book().newContent(kib * 1024, 0);
             paths.add(path);
             fileBytes += content.length;

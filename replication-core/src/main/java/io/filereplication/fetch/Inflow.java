@@ -13,6 +13,9 @@ import java.time.Duration;
  * delays it by at most a millisecond, all bytes together by at most {@link Protocol#MAX_MESSAGE_TIME}, and more than 32
  * MiB do not delay it at all.
  *
+ * <p>No bytes arrive while a long request crosses a slow link. After the timeout of such a request, the next connection
+ * therefore starts with a longer timeout. This connection keeps its own, in case the peer is dead.
+ *
  * <p>Thread-safe. All times are nanoseconds.
  */
 public final class Inflow {
@@ -27,18 +30,27 @@ public final class Inflow {
     private static final long MAX_BYTES_AHEAD = 32L * Protocol.CHUNK_BYTES;
     /** The wait for a smaller message says nothing about the rate of the link. */
     private static final int MIN_TIMED_BYTES = 64 << 10;
+    /** A shorter request takes no more than a second on any link. */
+    private static final int LONG_REQUEST_BYTES = 4 << 10;
 
     private final SilenceLimit silenceLimit;
 
+    private SilenceLimit nextSilenceLimit;
     private long bytes;
     private long receivingNanos;
     private long lastReadNanos;
     private boolean isWithinMessage;
     private long messageStartNanos;
 
-    /** {@code silenceLimit} learns from this connection, and outlives it. */
+    /** {@code silenceLimit} learns from this connection. */
     public Inflow(SilenceLimit silenceLimit) {
         this.silenceLimit = silenceLimit;
+        this.nextSilenceLimit = silenceLimit;
+    }
+
+    /** The timeout for the connection that replaces this one. */
+    public synchronized SilenceLimit nextSilenceLimit() {
+        return nextSilenceLimit;
     }
 
     /** Records that {@code count} bytes have arrived. */
@@ -65,17 +77,24 @@ public final class Inflow {
     }
 
     /** Starts the wait of a response for its next message. */
-    public synchronized Wait startWait(long now) {
-        return new Wait(now);
+    public Wait startWait(long now) {
+        return startWait(0, now);
+    }
+
+    /** Starts the wait for the first message of the response to a request of {@code requestBytes}. */
+    public synchronized Wait startWait(int requestBytes, long now) {
+        return new Wait(requestBytes >= LONG_REQUEST_BYTES, now);
     }
 
     /** The wait for one message. */
     public final class Wait {
+        private final boolean followsLongRequest;
         private final long startNanos;
         private final long bytesBefore = bytes;
         private final long receivingNanosBefore = receivingNanos;
 
-        private Wait(long startNanos) {
+        private Wait(boolean followsLongRequest, long startNanos) {
+            this.followsLongRequest = followsLongRequest;
             this.startNanos = startNanos;
         }
 
@@ -106,6 +125,18 @@ public final class Inflow {
         public void end(long messageBytes, long now) {
             if (messageBytes >= MIN_TIMED_BYTES) {
                 silenceLimit.waited(now - startNanos, now);
+            }
+            if (followsLongRequest) {
+                silenceLimit.waitedForRequest(silentNanos(now), now);
+            }
+        }
+
+        /** Records that the response counts as silent. Call this before the connection is replaced. */
+        public void timeOut(long now) {
+            synchronized (Inflow.this) {
+                if (followsLongRequest) {
+                    nextSilenceLimit = silenceLimit.afterLongRequest(now);
+                }
             }
         }
     }

@@ -39,7 +39,10 @@ final class RangePlan {
         List<WantedRange> ranges = new ArrayList<>();
         List<FileReception> targets = new ArrayList<>();
         long budget = MAX_REQUEST_BYTES;
-        while (current < files.size() && ranges.size() < Protocol.MAX_ITEMS) {
+        int nameBytes = 0;
+        while (current < files.size()
+                && ranges.size() < Protocol.MAX_ITEMS
+                && nameBytes < Protocol.NAME_BYTES_OF_ANY_LINK) {
             FileReception file = files.get(current);
             if (file.isOver()) {
                 advance();
@@ -54,6 +57,7 @@ final class RangePlan {
             ranges.add(WantedRange.of(file.entry(), planned, length));
             targets.add(file);
             budget -= length;
+            nameBytes += file.entry().path().utf8Length();
             planned += length;
             if (planned == file.entry().sizeBytes()) {
                 advance();

@@ -1,6 +1,7 @@
 package io.filereplication.fetch;
 
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The idle timeout of the responses of one peer; {@link Inflow} says which time counts as idle. Connections that
@@ -18,6 +19,8 @@ public final class SilenceLimit {
     private final long max;
     private long longestWait;
     private long longestWaitEnd;
+    /** The last time that a long request has taken more than {@link #min}. Null if none has. */
+    private @Nullable Long slowRequestEnd;
 
     /** Creates a timeout that is {@code min} on a fast link, and never above {@code max}. */
     public SilenceLimit(Duration min, Duration max) {
@@ -33,6 +36,21 @@ public final class SilenceLimit {
         }
     }
 
+    /** Records the wait for the first reply to a long request. A slow one keeps the timeout at its maximum. */
+    synchronized void waitedForRequest(long nanos, long now) {
+        if (nanos >= min) {
+            slowRequestEnd = now;
+        }
+    }
+
+    /** Returns a copy that knows of a long request which has just timed out. */
+    synchronized SilenceLimit afterLongRequest(long now) {
+        SilenceLimit copy = new SilenceLimit(Duration.ofNanos(min), Duration.ofNanos(max));
+        copy.waited(longestWait, longestWaitEnd);
+        copy.waitedForRequest(min, now);
+        return copy;
+    }
+
     /** Returns true if a recent chunk has taken several seconds. */
     public synchronized boolean isLinkSlow(long now) {
         return longestWait >= SLOW_WAIT && now - longestWaitEnd < MEASUREMENT_LIFETIME;
@@ -40,6 +58,9 @@ public final class SilenceLimit {
 
     /** The timeout. It can grow during a wait, when other responses get their chunks. */
     public synchronized long nanos(long now) {
+        if (slowRequestEnd != null && now - slowRequestEnd < MEASUREMENT_LIFETIME) {
+            return max;
+        }
         return now - longestWaitEnd >= MEASUREMENT_LIFETIME ? min : Math.max(min, Math.min(max, FACTOR * longestWait));
     }
 }

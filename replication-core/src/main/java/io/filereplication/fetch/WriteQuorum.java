@@ -765,11 +765,28 @@ public final class WriteQuorum {
     }
 
     private static boolean isFull(List<HoldRequest> message) {
-        return message.size() >= Protocol.MAX_HELD_FILES
-                || message.stream()
-                                .mapToLong(request -> request.wanted.file.sizeBytes())
-                                .sum()
-                        >= Protocol.MAX_RESPONSE_BYTES;
+        long bytes = 0;
+        int nameBytes = 0;
+        for (HoldRequest request : message) {
+            bytes += request.wanted.file.sizeBytes();
+            nameBytes += nameBytes(request.wanted.file);
+        }
+        return isFull(message.size(), bytes, nameBytes);
+    }
+
+    private static boolean isFull(int files, long bytes, int nameBytes) {
+        return files >= Protocol.MAX_HELD_FILES
+                || bytes >= Protocol.MAX_RESPONSE_BYTES
+                || nameBytes >= Protocol.NAME_BYTES_OF_ANY_LINK;
+    }
+
+    /** Counts each character of an attribute as one byte, which is exact enough for a soft limit. */
+    private static int nameBytes(FileToHold file) {
+        int bytes = file.path().utf8Length();
+        for (Map.Entry<String, String> attribute : file.attributes().asMap().entrySet()) {
+            bytes += attribute.getKey().length() + attribute.getValue().length();
+        }
+        return bytes;
     }
 
     /**
@@ -781,8 +798,9 @@ public final class WriteQuorum {
         List<HoldRequest> taken = new ArrayList<>();
         long bytes = 0;
         long limitedBytes = 0;
+        int nameBytes = 0;
         Iterator<HoldRequest> waiting = queue.waiting.iterator();
-        while (waiting.hasNext() && taken.size() < Protocol.MAX_HELD_FILES && bytes < Protocol.MAX_RESPONSE_BYTES) {
+        while (waiting.hasNext() && !isFull(taken.size(), bytes, nameBytes)) {
             HoldRequest request = waiting.next();
             Wanted wanted = request.wanted;
             long size = wanted.file.sizeBytes();
@@ -796,6 +814,7 @@ public final class WriteQuorum {
                 waiting.remove();
                 taken.add(request);
                 bytes += size;
+                nameBytes += nameBytes(wanted.file);
             }
         }
         return taken;

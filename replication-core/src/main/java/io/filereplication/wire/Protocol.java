@@ -36,6 +36,12 @@ public final class Protocol {
     public static final int SMALL_RESPONSE_BYTES = CHUNK_BYTES;
     /** Maximum length of a request: {@link #MAX_ITEMS} files with the longest paths. */
     public static final int MAX_REQUEST_BYTES = 1 << 20;
+
+    /**
+     * A client adds no further file to a request whose paths and attributes have this many bytes. No byte comes back
+     * before the whole request has arrived, so a longer one would time out on a slow link.
+     */
+    public static final int NAME_BYTES_OF_ANY_LINK = 24 << 10;
     /** Length of a frame before its data. */
     public static final int FRAME_HEADER_BYTES = 116;
     /** Maximum length of a response message, without the data of a frame. */

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 final class InflowTest {
     private static final long STEP = Duration.ofMillis(100).toNanos();
@@ -26,6 +28,46 @@ final class InflowTest {
     @Test
     void aConnectionWithoutBytesIsSilentAfterThreeSeconds() {
         assertThat(untilSilent(FOREVER, () -> {})).hasSeconds(3);
+    }
+
+    /** Lets a request time out, and returns the connection that replaces this one. */
+    private Inflow afterTimeout(int requestBytes) {
+        Inflow.Wait request = inflow.startWait(requestBytes, now);
+        now += request.nanosUntilSilent(now);
+        request.timeOut(now);
+        return new Inflow(inflow.nextSilenceLimit());
+    }
+
+    private Duration timeout(Inflow connection) {
+        return Duration.ofNanos(connection.startWait(now).nanosUntilSilent(now));
+    }
+
+    @Test
+    void theTimeoutOfAShortRequestChangesNothing() {
+        assertThat(timeout(afterTimeout(1_000))).hasSeconds(3);
+    }
+
+    @Test
+    void theTimeoutOfALongRequestGivesOnlyTheNextConnectionMoreTime() {
+        Inflow next = afterTimeout(20_000);
+
+        assertThat(timeout(next)).hasSeconds(15);
+        assertThat(timeout(inflow)).hasSeconds(3);
+        assertThat(next.nextSilenceLimit().isLinkSlow(now)).isFalse();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"2, 3", "4, 15"})
+    void thatTimeLastsOnlyWhileLongRequestsNeedIt(int requestSeconds, int timeoutSeconds) {
+        Inflow next = afterTimeout(20_000);
+
+        for (int i = 0; i < 20; i++) {
+            Inflow.Wait request = next.startWait(20_000, now);
+            now += Duration.ofSeconds(requestSeconds).toNanos();
+            request.end(100, now);
+        }
+
+        assertThat(timeout(next)).hasSeconds(timeoutSeconds);
     }
 
     @Test
