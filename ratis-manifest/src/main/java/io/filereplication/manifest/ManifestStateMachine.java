@@ -6,6 +6,7 @@ import io.filereplication.NodeId;
 import io.filereplication.ids.RaftIds;
 import io.filereplication.workaround.LogSegments;
 import io.filereplication.workaround.PurgeGapFix;
+import io.filereplication.workaround.SlowSnapshotFix;
 import io.filereplication.workaround.SnapshotChunkFix;
 import io.filereplication.workaround.SnapshotReplyFix;
 import java.io.IOException;
@@ -221,6 +222,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
         if (!groupId.getUuid().equals(manifest.group().value())) {
             throw new IOException("The manifest of group " + manifest.group() + " was given to group " + groupId);
         }
+        SlowSnapshotFix.install(server, division -> division.getStateMachine() instanceof ManifestStateMachine);
         RaftProperties properties = server.getProperties();
         if (Snapshot.autoTriggerEnabled(properties)) {
             autoTriggerThreshold = Snapshot.autoTriggerThreshold(properties);
@@ -291,6 +293,7 @@ public final class ManifestStateMachine extends BaseStateMachine {
     @Override
     public void reinitialize() throws IOException {
         files.refreshDurably();
+        files.deleteAbandonedTransfers();
         SingleFileSnapshotInfo newest = files.getLatestSnapshot();
         boolean installed = newest != null && newest.getIndex() > manifest.appliedIndex();
         boolean understood = installed && load(newest);

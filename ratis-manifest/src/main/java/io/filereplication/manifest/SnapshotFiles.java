@@ -3,6 +3,7 @@ package io.filereplication.manifest;
 import io.filereplication.disk.DurableFiles;
 import io.filereplication.disk.Trees;
 import io.filereplication.log.NodeLog;
+import io.filereplication.log.Reasons;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.DirectoryStream;
@@ -44,6 +45,7 @@ final class SnapshotFiles implements StateMachineStorage {
     private static final Pattern DIGEST_NAME = Pattern.compile("(snapshot\\.\\d+_\\d+)\\.md5");
     private static final String UNFINISHED = ".writing";
     private static final String DAMAGED = ".damaged";
+    private static final String TRANSFERS = "snapshot-*";
 
     /** Free space that a snapshot must leave for the Raft log. Ratis preallocates a log segment 4 MiB at a time. */
     private static final long LOG_RESERVE_BYTES = 8 << 20;
@@ -53,6 +55,9 @@ final class SnapshotFiles implements StateMachineStorage {
     private final DiskSync disk;
     private volatile @Nullable Path directory;
     private volatile @Nullable Path received;
+    /** The directories of all transfers at the last {@link #syncReceived}. Ratis then moves the complete one away. */
+    private volatile List<Path> transfers = List.of();
+
     private volatile List<SingleFileSnapshotInfo> newestFirst = List.of();
     private volatile boolean cleanedUp;
     private volatile boolean retainsTwo;
@@ -123,7 +128,7 @@ final class SnapshotFiles implements StateMachineStorage {
         List<Path> left = new ArrayList<>(replacedDirectories());
         Path arriving = received;
         if (arriving != null) {
-            left.addAll(RaftDirectory.list(arriving, "snapshot-*"));
+            left.addAll(RaftDirectory.list(arriving, TRANSFERS));
         }
         for (Path each : left) {
             log.get().info(LOG, "deletes {}, which an interrupted installation left", each);
@@ -138,7 +143,21 @@ final class SnapshotFiles implements StateMachineStorage {
     void syncReceived() throws IOException {
         Path arriving = received;
         if (arriving != null && Files.isDirectory(arriving)) {
+            transfers = RaftDirectory.list(arriving, TRANSFERS);
             syncTree(arriving);
+        }
+    }
+
+    /**
+     * Deletes the transfers that broke off before the one that Ratis has just installed. A later one may be running.
+     */
+    void deleteAbandonedTransfers() {
+        for (Path abandoned : transfers) {
+            try {
+                Trees.delete(abandoned);
+            } catch (IOException e) {
+                log.get().failure(LOG, "cannot delete {} before the next start: {}", abandoned, Reasons.of(e));
+            }
         }
     }
 

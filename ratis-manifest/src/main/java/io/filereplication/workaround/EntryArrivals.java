@@ -6,6 +6,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.Context;
@@ -18,8 +19,9 @@ import org.apache.ratis.thirdparty.io.grpc.ServerStreamTracer;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Counts the bytes of large log entries while they arrive at this server. Ratis 3.3.0 sees only complete requests, so a
- * leader cannot tell a slow connection from a dead one. gRPC reports the bytes in frames of up to 16 KiB.
+ * Counts the bytes of large log entries and of snapshots while they arrive at this server. Ratis 3.3.0 sees only
+ * complete requests, so a leader cannot tell a slow connection from a dead one. gRPC reports the bytes in frames of up
+ * to 16 KiB.
  *
  * <p>Thread-safe. Never blocks.
  */
@@ -27,6 +29,9 @@ public final class EntryArrivals extends ServerStreamTracer.Factory implements S
     /** Heartbeats and other pieces that fit into one packet do not count. */
     private static final int MIN_PIECE_BYTES = 4_096;
 
+    private static final Set<String> METHODS = Set.of(
+            RaftServerProtocolServiceGrpc.getAppendEntriesMethod().getFullMethodName(),
+            RaftServerProtocolServiceGrpc.getInstallSnapshotMethod().getFullMethodName());
     private static final Context.Key<Appends> CURRENT = Context.key("file-replication-appends");
     private static final ServerStreamTracer IGNORED = new ServerStreamTracer() {};
 
@@ -48,10 +53,7 @@ public final class EntryArrivals extends ServerStreamTracer.Factory implements S
 
     @Override
     public ServerStreamTracer newServerStreamTracer(String method, Metadata headers) {
-        return method.equals(
-                        RaftServerProtocolServiceGrpc.getAppendEntriesMethod().getFullMethodName())
-                ? new Appends()
-                : IGNORED;
+        return METHODS.contains(method) ? new Appends() : IGNORED;
     }
 
     @Override
@@ -67,6 +69,8 @@ public final class EntryArrivals extends ServerStreamTracer.Factory implements S
             @Override
             public void onMessage(Q message) {
                 if (stream.sender == null && message instanceof AppendEntriesRequestProto request) {
+                    stream.sender = request.getServerRequest().getRequestorId();
+                } else if (stream.sender == null && message instanceof InstallSnapshotRequestProto request) {
                     stream.sender = request.getServerRequest().getRequestorId();
                 }
                 super.onMessage(message);

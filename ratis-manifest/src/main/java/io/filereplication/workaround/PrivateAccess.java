@@ -120,6 +120,12 @@ public final class PrivateAccess {
             field("grpc.server.GrpcLogAppender$StreamObservers", "heartbeat", Object.class),
             field("grpc.server.GrpcLogAppender$StreamObservers", "appendLog", Object.class));
 
+    static final PrivateAccess SNAPSHOT_PIECES = new PrivateAccess(
+            "a snapshot on a slow link causes elections, and may never arrive",
+            "lower raft.server.log.appender.snapshot.chunk.size.max",
+            field("RaftServerProxy", "factory", Object.class),
+            field("grpc.server.GrpcServerProtocolClient", "channel", Object.class));
+
     static final PrivateAccess CACHE_EVICTION = new PrivateAccess(
             "a server may hang while it closes",
             "end the process then",
@@ -191,6 +197,7 @@ public final class PrivateAccess {
             CLIENT_BYTES,
             PEER_CHANNEL,
             APPEND_STREAM,
+            SNAPSHOT_PIECES,
             CACHE_EVICTION,
             SNAPSHOT_DECISION,
             REMOVED_LEADER,

@@ -25,6 +25,7 @@ final class FakeServer {
         return fake(RaftServer.class, method -> switch (method) {
             case "getId" -> RaftPeerId.valueOf("n1");
             case "getProperties" -> settings;
+            case "getFactory" -> null;
             case "getDivision" -> fake(RaftServer.Division.class, ofDivision -> emptyLog());
             default -> throw new UnsupportedOperationException(method);
         });

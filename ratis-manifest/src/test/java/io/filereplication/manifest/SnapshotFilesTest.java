@@ -255,6 +255,20 @@ class SnapshotFilesTest {
         assertThat(received).exists();
     }
 
+    @Test
+    void anInstallDeletesEarlierTransfersButNotALaterOne() throws Exception {
+        ManifestStateMachine machine = start();
+        Path received = storage.getStorageDir().getTmpDir().toPath();
+        Path earlier = Files.createDirectories(received.resolve("snapshot-earlier"));
+
+        machine.pause();
+        Path later = Files.createDirectories(received.resolve("snapshot-later"));
+        machine.reinitialize();
+
+        assertThat(earlier).doesNotExist();
+        assertThat(later).exists();
+    }
+
     /** Ratis calls {@code takeSnapshot} once for a request and sends the result to the operator. */
     @Test
     void anOperatorsRequestReturnsTheIndexOfADurableSnapshot() throws Exception {

@@ -1,0 +1,117 @@
+package io.filereplication.workaround;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Predicate;
+import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcFactory;
+import org.apache.ratis.grpc.server.GrpcLogAppender;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.rpc.RpcType;
+import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerRpc;
+import org.apache.ratis.server.ServerFactory;
+import org.apache.ratis.server.leader.FollowerInfo;
+import org.apache.ratis.server.leader.LeaderState;
+import org.apache.ratis.server.leader.LogAppender;
+import org.apache.ratis.statemachine.SnapshotInfo;
+import org.apache.ratis.thirdparty.io.grpc.Channel;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Lets a snapshot pass a slow link. Ratis 3.3.0 sends chunks of 16 MB, and no heartbeats while a chunk travels. A
+ * leader that needs this follower for its quorum therefore steps down, and the follower rejects the chunk of the old
+ * term. The addition of a new member ends with the staging timeout.
+ *
+ * <p>The fix sends the snapshot as {@link SnapshotPieces}. Smaller chunks in Ratis's own transfer would not do: its
+ * settings apply to all groups, and with more than eight chunks it waits for the timeout after each error.
+ *
+ * <p>Ratis still sends the last piece, and acts on the reply, which is a success only if the follower has all pieces.
+ */
+public final class SlowSnapshotFix {
+    private SlowSnapshotFix() {}
+
+    /**
+     * Applies the fix to the server's groups that {@code selection} accepts. Call this before such a group starts. Does
+     * nothing the second time, or if the application has an RPC type of its own.
+     */
+    public static synchronized void install(RaftServer server, Predicate<RaftServer.Division> selection) {
+        if (server.getFactory() instanceof GrpcFactory factory && factory.getClass() == GrpcFactory.class) {
+            PrivateAccess.SNAPSHOT_PIECES.use(
+                    server.getId(), ratis -> ratis.set(server, "factory", new Factory(factory, selection)));
+        }
+    }
+
+    private record Factory(ServerFactory ratis, Predicate<RaftServer.Division> selection) implements ServerFactory {
+        @Override
+        public LogAppender newLogAppender(RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
+            return selection.test(division)
+                    ? new FileGroupLogAppender(division, leader, follower)
+                    : ratis.newLogAppender(division, leader, follower);
+        }
+
+        @Override
+        public RaftServerRpc newRaftServerRpc(RaftServer server) {
+            return ratis.newRaftServerRpc(server);
+        }
+
+        @Override
+        public RpcType getRpcType() {
+            return ratis.getRpcType();
+        }
+    }
+
+    private static final class FileGroupLogAppender extends GrpcLogAppender {
+        FileGroupLogAppender(RaftServer.Division division, LeaderState leader, FollowerInfo follower) {
+            super(division, leader, follower);
+        }
+
+        /** Sends all pieces but the last, and returns that one. After an exception, Ratis logs it and tries again. */
+        @Override
+        public Iterable<InstallSnapshotRequestProto> newInstallSnapshotRequests(String id, SnapshotInfo snapshot) {
+            Iterable<InstallSnapshotRequestProto> chunks = super.newInstallSnapshotRequests(id, snapshot);
+            try {
+                Channel channel = channel();
+                if (channel == null) {
+                    return chunks;
+                }
+                var pieces = new SnapshotPieces(
+                        chunks.iterator(), getFollower()::updateLastRpcResponseTime, System::nanoTime);
+                return List.of(pieces.sendAllButLast(channel, timeout()));
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new TransferException("The appender has stopped");
+            } catch (IOException e) {
+                throw new TransferException(String.valueOf(e.getMessage()));
+            }
+        }
+
+        private @Nullable Channel channel() throws IOException {
+            Object client = getServerRpc().getProxies().getProxy(getFollowerId());
+            AtomicReference<@Nullable Channel> channel = new AtomicReference<>();
+            PrivateAccess.SNAPSHOT_PIECES.use(
+                    getServer(), ratis -> channel.set((Channel) ratis.call(client, "channel")));
+            return channel.get();
+        }
+
+        /** The same as Ratis's timeout for a chunk. */
+        private Duration timeout() {
+            var properties = getServer().getRaftServer().getProperties();
+            return Duration.ofMillis(GrpcConfigKeys.Server.installSnapshotRequestTimeout(properties)
+                    .multiply(GrpcConfigKeys.Server.installSnapshotRequestElementLimit(properties))
+                    .toLong(TimeUnit.MILLISECONDS));
+        }
+    }
+
+    /** Has no stack trace, because Ratis logs it once a second while the follower is down. */
+    private static final class TransferException extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        TransferException(String message) {
+            super(message, null, false, false);
+        }
+    }
+}
