@@ -3,6 +3,7 @@ package io.filereplication.membership;
 import io.filereplication.NodeId;
 import io.filereplication.log.Reasons;
 import io.filereplication.status.DeliveryProbe;
+import java.net.ConnectException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -25,6 +26,7 @@ import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
  *   <li>It confirms an entry.
  *   <li>It reports that bytes of an entry arrive, so the link is only slow.
  *   <li>It replies to a large probe, so the entries wait for something else, such as its disk.
+ *   <li>It refuses the connection of that probe, so it has just gone down.
  * </ul>
  *
  * <p>The member stays blocked until a large probe passes, even if this node no longer leads. Time is counted in rounds,
@@ -142,6 +144,9 @@ public final class Deliveries {
                 if (failure == null || Reasons.unwrap(failure) instanceof RaftException) {
                     delivery.stalledRounds = -PAUSE_ROUNDS;
                     delivery.isBlocked = false;
+                } else if (Reasons.root(failure) instanceof ConnectException) {
+                    // A member that is down still counts as heard for an election timeout.
+                    delivery.stalledRounds = 0;
                 }
             }
         });

@@ -9,6 +9,7 @@ import io.filereplication.status.DeliveryProbe;
 import io.filereplication.status.MemberTransport;
 import io.filereplication.testing.CapturedLog;
 import java.io.IOException;
+import java.net.ConnectException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
@@ -286,6 +287,18 @@ final class SuccessionTest {
         }
 
         assertThat(deliveries.blocked()).containsExactly(id(2));
+    }
+
+    /** With a long election timeout, Ratis counts such a voter as heard for more than ten seconds. */
+    @Test
+    void aVoterThatHasJustGoneDownIsNotBlamedOnTheNetwork() {
+        Deliveries deliveries = new Deliveries(
+                id(1), (member, request) -> CompletableFuture.failedFuture(new IOException(new ConnectException())));
+
+        for (int round = 0; round < 30; round++) {
+            deliveries.update(Map.of(id(2), 7L), Set.of(id(2)), Set.of(), false);
+            assertThat(deliveries.blocked()).isEmpty();
+        }
     }
 
     @Test
