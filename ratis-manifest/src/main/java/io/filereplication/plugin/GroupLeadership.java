@@ -46,6 +46,7 @@ import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.rpc.CallId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.util.JavaUtils;
 import org.apache.ratis.util.LifeCycle;
 import org.jspecify.annotations.Nullable;
@@ -60,7 +61,9 @@ import org.slf4j.LoggerFactory;
 final class GroupLeadership implements Succession.Raft {
     private static final Logger LOG = LoggerFactory.getLogger(GroupLeadership.class);
     /** Ratis rejects writes until a transfer ends. */
-    private static final long TRANSFER_TIMEOUT_MILLIS = 1_500;
+    private static final long MIN_TRANSFER_MILLIS = 1_500;
+
+    private static final long MAX_TRANSFER_MILLIS = 5_000;
     /** The position of a member that Ratis does not hear. Below each log index. */
     private static final long SILENT = -2;
     /** A member counts as heard for this long after its last message. */
@@ -163,14 +166,17 @@ final class GroupLeadership implements Succession.Raft {
 
     /** Returns the last index that each follower has written, or {@link #SILENT}. Empty unless this node leads. */
     static Map<NodeId, Long> followers(RaftServer.Division division) {
+        return followers(division, division.properties().maxRpcTimeoutMs());
+    }
+
+    private static Map<NodeId, Long> followers(RaftServer.Division division, long maxSilenceMillis) {
         long[] written = division.getInfo().getFollowerMatchIndices();
         // Ratis uses the same order in both.
         List<ServerRpcProto> all =
                 division.getInfo().getRoleInfoProto().getLeaderInfo().getFollowerInfoList();
         Map<NodeId, Long> followers = new HashMap<>();
         for (int i = 0; written != null && written.length == all.size() && i < written.length; i++) {
-            boolean isSilent =
-                    all.get(i).getLastRpcElapsedTimeMs() > division.properties().maxRpcTimeoutMs();
+            boolean isSilent = all.get(i).getLastRpcElapsedTimeMs() > maxSilenceMillis;
             followers.put(RaftIds.nodeId(all.get(i).getId().getId()), isSilent ? SILENT : written[i]);
         }
         return followers;
@@ -200,22 +206,24 @@ final class GroupLeadership implements Succession.Raft {
         reachability.setEntriesBlocked(deliveries.blocked());
     }
 
-    /** Tests each connection on which entries or votes do not advance, although its member replies on another. */
+    /**
+     * Tests each connection on which entries, commits or votes do not advance, although its member replies on another.
+     */
     private void watchConnections(RaftServer.Division division) {
         Set<NodeId> replying = reachability.replying();
-        Map<NodeId, Long> waiting = followers(division);
-        long flushed = division.getRaftLog().getFlushIndex();
+        // The test takes an election timeout of its own, so it starts as soon as the follower may miss its leader.
+        Map<NodeId, Long> waiting = followers(division, division.properties().minRpcTimeoutMs());
         waiting.entrySet()
                 .removeIf(each -> each.getValue() == SILENT
                         ? !replying.contains(each.getKey()) && !isRunningListener(each.getKey())
-                        : each.getValue() >= flushed);
+                        : isUpToDate(division, each.getKey(), each.getValue()));
         if (division.getInfo().getLeaderId() == null) {
             replying.forEach(voter -> waiting.put(voter, SILENT));
         }
         connections.keySet().retainAll(waiting.keySet());
         waiting.forEach((peer, position) -> {
             Stall stall = connections.computeIfAbsent(peer, first -> new Stall());
-            int seconds = stall.update(position == SILENT ? SILENT : position + deliveries.arrivals(peer), true);
+            int seconds = stall.update(position + deliveries.arrivals(peer), true);
             // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
             if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
                 long tested = stall.position();
@@ -223,6 +231,12 @@ final class GroupLeadership implements Succession.Raft {
                 staleConnections.test(division, RaftIds.peerId(peer), isStalled);
             }
         });
+    }
+
+    /** Only a heartbeat announces the last commit, so a missing one shows a dead connection before the silence does. */
+    private boolean isUpToDate(RaftServer.Division division, NodeId follower, long written) {
+        RaftLog log = division.getRaftLog();
+        return written >= log.getFlushIndex() && commitIndex(follower) >= log.getLastCommittedIndex();
     }
 
     private boolean isRunningListener(NodeId member) {
@@ -337,18 +351,33 @@ final class GroupLeadership implements Succession.Raft {
     /** Uses a worker, because the call needs the server's lock, which a disk that hangs can hold for ever. */
     @Override
     public CompletableFuture<?> transferTo(@Nullable NodeId successor) {
-        CompletableFuture<?> transfer =
-                CompletableFuture.completedFuture(null).thenComposeAsync(now -> requestTransfer(successor), transfers);
-        return Timeouts.failAfter(Duration.ofMillis(2 * TRANSFER_TIMEOUT_MILLIS), transfer);
+        long timeoutMillis = transferTimeoutMillis();
+        CompletableFuture<?> transfer = CompletableFuture.completedFuture(null)
+                .thenComposeAsync(now -> requestTransfer(successor, timeoutMillis), transfers);
+        return Timeouts.failAfter(Duration.ofMillis(2 * timeoutMillis), transfer);
+    }
+
+    /**
+     * A leader that can go on waits for the successor's election, which takes long on a distant network. If it resumed
+     * its writes earlier, the successor would lose for its shorter log, and the group would have no leader.
+     */
+    private long transferTimeoutMillis() {
+        RaftServer.Division division = polled;
+        if (division == null || isStopping || handicap() != null) {
+            return MIN_TRANSFER_MILLIS;
+        }
+        return Math.max(
+                MIN_TRANSFER_MILLIS,
+                Math.min(MAX_TRANSFER_MILLIS, division.properties().minRpcTimeoutMs()));
     }
 
     /** Calls the server directly, because a firewall may also block this node's connections to itself. */
-    private CompletableFuture<Void> requestTransfer(@Nullable NodeId successor) {
+    private CompletableFuture<Void> requestTransfer(@Nullable NodeId successor, long timeoutMillis) {
         RaftServer server = Objects.requireNonNull(context.server().get(), "The server has not started");
         RaftPeerId to = successor == null ? null : RaftIds.peerId(successor);
         RaftGroupId group = context.settings().group();
         var request = new TransferLeadershipRequest(
-                ClientId.randomId(), server.getId(), group, CallId.getAndIncrement(), to, TRANSFER_TIMEOUT_MILLIS);
+                ClientId.randomId(), server.getId(), group, CallId.getAndIncrement(), to, timeoutMillis);
         return JavaUtils.callAsUnchecked(() -> server.transferLeadershipAsync(request), CompletionException::new)
                 .thenAccept(reply -> {
                     if (!reply.isSuccess()) {
