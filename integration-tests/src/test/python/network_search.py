@@ -7,6 +7,7 @@ files of each episode, but not the timing, the lost packets or the winners of el
 import concurrent.futures
 import contextlib
 import dataclasses
+import functools
 import json
 import math
 import os
@@ -28,10 +29,12 @@ EPISODES = 4
 JAVA = ["java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
 # The number and the size of the files that one member writes in one change.
 TREES = [(1, 1024), (1, 1024), (60, 100), (300, 10), (1, 200_000)]
-# With these settings, a member that misses a few changes needs a snapshot.
-FREQUENT_SNAPSHOTS = {"raft.server.snapshot.auto.trigger.enabled": "true", "raft.server.snapshot.auto.trigger.threshold": 8,
+# With these settings, a member that misses a hundred changes needs a snapshot. An episode has too few entries for another purge, which would leave
+# the member behind again by the time that its snapshot has crossed a slow link.
+FREQUENT_SNAPSHOTS = {"raft.server.snapshot.auto.trigger.enabled": "true", "raft.server.snapshot.auto.trigger.threshold": 128,
                       "raft.server.log.segment.size.max": 256, "raft.server.log.preallocated.size": "4KB", "raft.server.log.purge.gap": 1,
                       "raft.server.log.purge.upto.snapshot.index": "true", "raft.server.log.purge.preservation.log.num": 0}
+UNAPPLIED_ENTRIES, MAX_MISSED_CHANGES = 4, 300
 # Empty files with long names enlarge that snapshot, so that it takes about 10 s at 256 kbit/s.
 LONG_NAMES, SNAPSHOT_BYTES = 1000, 330_000
 # The status may lag behind the network, so a wrong claim counts only if this many samples in a row have it.
@@ -196,6 +199,11 @@ class Cluster:
     def installed_snapshots(self):
         return sum(len(re.findall("has installed snapshot|the leader's snapshot .* is in place", log.read_text())) for log in self.home.glob("*.log"))
 
+    def log_start(self, member):
+        """Returns the first index in the log of the file group, which is the only group with snapshots."""
+        groups = {snapshot.parents[1] for snapshot in (self.home / f"n{member}").glob("*/*/sm/snapshot.*")}
+        return min((int(re.search(r"\d+", segment.name)[0]) for group in groups for segment in group.glob("current/log_*")), default=0)
+
     def is_well(self):
         return all(self.is_ready(member, 0) for member in MEMBERS) and self.command(1, "status", "--check")[0]
 
@@ -307,36 +315,49 @@ class Episode:
             if write not in done or not write.result():
                 self.violated(f"rule 1: n{voter} has not written\n{self.describe(voter)}")
 
-    def check_readiness(self, deadline):
+    def check_readiness(self, pool, deadline):
         index = max(self.cluster.status(voter).get("applied_index", 0) for voter in VOTERS if voter != self.cut_off)
-        for member in MEMBERS:
-            if member != self.cut_off and not holds_by(deadline, lambda: self.cluster.is_ready(member, index)):
+        members = [member for member in MEMBERS if member != self.cut_off]
+        waits = {member: pool.submit(holds_by, deadline, functools.partial(self.cluster.is_ready, member, index)) for member in members}
+        for member, wait in waits.items():
+            if not wait.result():
                 self.violated(f"rule 2: n{member} is not ready with the files up to index {index}\n{self.describe(member)}")
-                return
 
     def term(self):
         return max(self.cluster.status(voter).get("term", 0) for voter in VOTERS)
+
+    def write_while_down(self):
+        """Writes one change, or so many that the leader purges the entries which the returning member needs."""
+        leader = self.roles[0]
+        if not self.cluster.forces_snapshots:
+            return self.write(leader, "missed", (20, 1024), time.time() + self.bound)
+        missed = self.cluster.status(leader).get("applied_index", 0) + UNAPPLIED_ENTRIES
+        for number in range(MAX_MISSED_CHANGES):
+            if self.cluster.log_start(leader) > missed:
+                return True
+            if not self.write(leader, f"missed-{number}", (1, 10), time.time() + self.bound):
+                return False
+        raise AssertionError(f"n{leader} has not purged its log")
 
     def run(self, wire):
         self.log(f"n{self.roles[0]} leads; {self.fault}; returning: {self.returning}; trees: {self.trees}; bound: {self.bound:.0f} s")
         if self.returning:
             self.cluster.kill(self.returning)
-            changes = 10 if self.cluster.forces_snapshots else 1
-            if not all(self.write(self.roles[0], f"missed-{each}", (20 // changes, 1024), time.time() + self.bound) for each in range(changes)):
+            if not self.write_while_down():
                 self.violated("rule 1: the leader has not written while one member was down")
         term, snapshots = self.term(), self.cluster.installed_snapshots()
         wire.apply(self.rules)
         if self.returning:
             self.cluster.start(self.returning)
             holds_by(time.time() + 60, lambda: self.cluster.status(self.returning))
-        with concurrent.futures.ThreadPoolExecutor(2 * len(MEMBERS)) as pool:
+        with concurrent.futures.ThreadPoolExecutor(3 * len(MEMBERS)) as pool:
             watchers = [pool.submit(self.watch_status, member) for member in MEMBERS]
             try:
                 begin = time.time()
                 self.check_writes(pool, begin + self.bound)
                 written = time.time()
                 if not self.violations:
-                    self.check_readiness(begin + self.bound)
+                    self.check_readiness(pool, begin + self.bound)
                 self.log(f"writes {written - begin:.0f} s, readiness {time.time() - written:.0f} s more, {self.term() - term} new terms, "
                          f"{self.cluster.installed_snapshots() - snapshots} snapshots")
             finally:
