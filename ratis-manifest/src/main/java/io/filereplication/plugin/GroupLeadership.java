@@ -223,11 +223,14 @@ final class GroupLeadership implements Succession.Raft {
         connections.keySet().retainAll(waiting.keySet());
         waiting.forEach((peer, position) -> {
             Stall stall = connections.computeIfAbsent(peer, first -> new Stall());
-            int seconds = stall.update(position + deliveries.arrivals(peer), true);
+            long arrivals = deliveries.arrivals(peer);
+            int seconds = stall.update(position + arrivals, true);
             // The pauses double, so that a handshake or a snapshot on a slow link gets its time.
             if (seconds == 1 || (seconds >= 8 && Integer.bitCount(seconds) == 1)) {
-                long tested = stall.position();
-                BooleanSupplier isStalled = () -> stall.equals(connections.get(peer)) && stall.position() == tested;
+                // A follower that falls silent during the test has not advanced.
+                List<Long> unchanged = List.of(position + arrivals, SILENT + arrivals);
+                BooleanSupplier isStalled =
+                        () -> stall.equals(connections.get(peer)) && unchanged.contains(stall.position());
                 staleConnections.test(division, RaftIds.peerId(peer), isStalled);
             }
         });
