@@ -338,7 +338,7 @@ final class GroupArrival {
         List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
         for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
             Referral reply = each.getValue();
-            if (hasLogOfAnotherHistory(reply)) {
+            if (backsAnotherLog(reply)) {
                 continue;
             }
             GroupRecord.Origin origin = reply.record().origin();
@@ -362,11 +362,19 @@ final class GroupArrival {
                 : new Step.Store(record.withoutReturn());
     }
 
-    /** Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. */
-    private boolean hasLogOfAnotherHistory(Referral reply) {
+    /**
+     * Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. The history that a server
+     * without a log expects counts only if another server has that log, because a recovery may have replaced it.
+     */
+    private boolean backsAnotherLog(Referral reply) {
         UUID own = stored == LocalGroup.Stored.LOG ? record.history() : null;
-        UUID other = reply.hasLog() ? reply.record().history() : null;
-        return own != null && other != null && !own.equals(other);
+        UUID other = reply.record().history();
+        return own != null
+                && other != null
+                && !own.equals(other)
+                && fellows.stream()
+                        .filter(Referral::hasLog)
+                        .anyMatch(each -> other.equals(each.record().history()));
     }
 
     // Joining a file group that exists.

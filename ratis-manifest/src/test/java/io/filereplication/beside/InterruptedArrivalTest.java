@@ -304,6 +304,29 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
     }
 
+    @ParameterizedTest
+    @CsvSource({"1, true", "3, false"})
+    void aLastVoterWithoutALogConfirmsOnlyTheHistoryThatItExpects(int earlierVoters, boolean isUpgraded) {
+        beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
+        configure(n2);
+        remove(n3);
+        await(() -> n3.stored.state() == GroupRecord.State.LEFT);
+        await(n3.owner.delete(n3.new Group(false), false, () -> true)::isDone);
+        stalled.addAll(Set.of(n1.peer.getId(), n2.peer.getId()));
+        add(n1, voters());
+        add(n3, voters());
+        configure(n1, n2, n3);
+        cluster.time.pass(Duration.ofSeconds(10));
+        delete(n1, n2, n3);
+
+        stalled.add(n2.peer.getId());
+        create(n1, n2, n3);
+        cluster.time.pass(Duration.ofSeconds(10));
+        stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
     @Test
     void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
         create(n1, n2, n3);
