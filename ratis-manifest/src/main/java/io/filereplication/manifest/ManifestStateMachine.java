@@ -222,8 +222,10 @@ public final class ManifestStateMachine extends BaseStateMachine {
         if (!groupId.getUuid().equals(manifest.group().value())) {
             throw new IOException("The manifest of group " + manifest.group() + " was given to group " + groupId);
         }
-        SlowSnapshotFix.install(server, division -> division.getStateMachine() instanceof ManifestStateMachine);
         RaftProperties properties = server.getProperties();
+        if (Log.Appender.installSnapshotEnabled(properties)) {
+            SlowSnapshotFix.install(server, division -> division.getStateMachine() instanceof ManifestStateMachine);
+        }
         if (Snapshot.autoTriggerEnabled(properties)) {
             autoTriggerThreshold = Snapshot.autoTriggerThreshold(properties);
         }

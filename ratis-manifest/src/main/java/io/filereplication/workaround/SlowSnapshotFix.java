@@ -1,8 +1,10 @@
 package io.filereplication.workaround;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
@@ -72,7 +74,7 @@ public final class SlowSnapshotFix {
         /** Sends all pieces but the last, and returns that one. After an exception, Ratis logs it and tries again. */
         @Override
         public Iterable<InstallSnapshotRequestProto> newInstallSnapshotRequests(String id, SnapshotInfo snapshot) {
-            Iterable<InstallSnapshotRequestProto> chunks = super.newInstallSnapshotRequests(id, snapshot);
+            Iterable<InstallSnapshotRequestProto> chunks = super.newInstallSnapshotRequests(transferId(snapshot), snapshot);
             try {
                 Channel channel = channel();
                 if (channel == null) {
@@ -87,6 +89,15 @@ public final class SlowSnapshotFix {
             } catch (IOException e) {
                 throw new TransferException(String.valueOf(e.getMessage()));
             }
+        }
+
+        /**
+         * Names the follower's temporary directory. With Ratis's random id, each attempt that breaks off would leave
+         * one behind.
+         */
+        private String transferId(SnapshotInfo snapshot) {
+            String source = getServer().getId() + "/" + snapshot.getTermIndex();
+            return UUID.nameUUIDFromBytes(source.getBytes(StandardCharsets.UTF_8)).toString();
         }
 
         private @Nullable Channel channel() throws IOException {

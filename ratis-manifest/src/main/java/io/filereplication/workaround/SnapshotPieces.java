@@ -54,8 +54,8 @@ final class SnapshotPieces {
         this.chunks = chunks;
         this.onReply = onReply;
         this.time = time;
-        startNanos = time.nanoTime();
         chunk = chunks.next();
+        startNanos = time.nanoTime();
     }
 
     /** Returns the last piece as soon as the follower has confirmed all others. Blocks. */

@@ -30,8 +30,8 @@ public final class Inflow {
     private static final long MAX_BYTES_AHEAD = 32L * Protocol.CHUNK_BYTES;
     /** The wait for a smaller message says nothing about the rate of the link. */
     private static final int MIN_TIMED_BYTES = 64 << 10;
-    /** A shorter request takes no more than a second on any link. */
-    private static final int LONG_REQUEST_BYTES = 4 << 10;
+    /** Any link carries a shorter request in time. */
+    private static final int LONG_REQUEST_BYTES = Protocol.INLINE_BYTES_OF_ANY_LINK;
 
     private final SilenceLimit silenceLimit;
 

@@ -80,6 +80,8 @@ public final class WriteQuorum {
     private static final int POLL_SHARE = 8;
     /** If a voter makes no progress for this long, the file is also offered to another voter. */
     private static final Duration SLOW = Duration.ofSeconds(3);
+    /** A message of twice the size would still get its response before the limit of silence. */
+    private static final Duration QUICK = Duration.ofSeconds(1);
     /**
      * After a member has begun to fetch a file this often without a new byte, its progress on other files no longer
      * keeps the put waiting.
@@ -358,12 +360,22 @@ public final class WriteQuorum {
         long receivedNanos;
         /** The time of the last busy response without progress, which is how a member reports a failed fetch. */
         long failedNanos;
+        /** Limits the paths and attributes in one message. Grows while the member responds quickly. */
+        volatile int maxNameBytes = Protocol.NAME_BYTES_OF_ANY_LINK;
 
         Member(NodeId id, long now) {
             this.id = id;
             this.receivedNanos = now;
             this.failedNanos = now - SLOW.toNanos();
             this.progressNanos = now;
+        }
+
+        boolean isFull(int files, long bytes, int nameBytes) {
+            return files >= Protocol.MAX_HELD_FILES || bytes >= Protocol.MAX_RESPONSE_BYTES || nameBytes >= maxNameBytes;
+        }
+
+        void onMessageEnd(int nameBytes, boolean isQuick) {
+            maxNameBytes = isQuick ? Math.max(maxNameBytes, 2 * nameBytes) : Protocol.NAME_BYTES_OF_ANY_LINK;
         }
     }
 
@@ -705,13 +717,17 @@ public final class WriteQuorum {
     // Sending one message and handling its responses.
 
     private void sendMessage(Member member, RequestQueue queue) {
-        List<HoldRequest> requests = take(queue);
+        List<HoldRequest> requests = take(member, queue);
         boolean keepsUp = false;
         try {
             if (!requests.isEmpty()) {
-                List<HoldAnswer> responses = peers.hold(
-                        member.id, requests.stream().map(HoldRequest::file).toList(), filesToCarry(member, requests));
-                keepsUp = isFull(requests);
+                List<FileToHold> files = requests.stream().map(HoldRequest::file).toList();
+                long bytes = files.stream().mapToLong(FileToHold::sizeBytes).sum();
+                int nameBytes = files.stream().mapToInt(WriteQuorum::nameBytes).sum();
+                long sentNanos = scheduler.nanoTime();
+                List<HoldAnswer> responses = peers.hold(member.id, files, filesToCarry(member, requests));
+                keepsUp = member.isFull(files.size(), bytes, nameBytes);
+                member.onMessageEnd(nameBytes, isWithin(QUICK, sentNanos));
                 for (int i = 0; i < requests.size(); i++) {
                     keepsUp &= responses.get(i).state() == HoldAnswer.State.HELD
                             || Chain.isRelayed(requests.get(i).wanted.file.sizeBytes());
@@ -720,6 +736,7 @@ public final class WriteQuorum {
             }
         } catch (FetchException e) {
             LOG.debug("request to {} to hold {} files failed", member.id, requests.size(), e);
+            member.onMessageEnd(0, false);
             String reason = e.kind().documentedName().replace('_', ' ');
             // BUSY is often brief, for example while other groups use all of the member's request permits.
             boolean isBrief = e.kind() == FetchException.Kind.BUSY;
@@ -764,22 +781,6 @@ public final class WriteQuorum {
                 .collect(Collectors.toSet());
     }
 
-    private static boolean isFull(List<HoldRequest> message) {
-        long bytes = 0;
-        int nameBytes = 0;
-        for (HoldRequest request : message) {
-            bytes += request.wanted.file.sizeBytes();
-            nameBytes += nameBytes(request.wanted.file);
-        }
-        return isFull(message.size(), bytes, nameBytes);
-    }
-
-    private static boolean isFull(int files, long bytes, int nameBytes) {
-        return files >= Protocol.MAX_HELD_FILES
-                || bytes >= Protocol.MAX_RESPONSE_BYTES
-                || nameBytes >= Protocol.NAME_BYTES_OF_ANY_LINK;
-    }
-
     /** Counts each character of an attribute as one byte, which is exact enough for a soft limit. */
     private static int nameBytes(FileToHold file) {
         int bytes = file.path().utf8Length();
@@ -794,13 +795,13 @@ public final class WriteQuorum {
      * a member fetches more than that in the background, where a failing relay delays the files for seconds. Tiny
      * files, and the polls of large ones, overtake the puts that do not fit.
      */
-    private synchronized List<HoldRequest> take(RequestQueue queue) {
+    private synchronized List<HoldRequest> take(Member member, RequestQueue queue) {
         List<HoldRequest> taken = new ArrayList<>();
         long bytes = 0;
         long limitedBytes = 0;
         int nameBytes = 0;
         Iterator<HoldRequest> waiting = queue.waiting.iterator();
-        while (waiting.hasNext() && !isFull(taken.size(), bytes, nameBytes)) {
+        while (waiting.hasNext() && !member.isFull(taken.size(), bytes, nameBytes)) {
             HoldRequest request = waiting.next();
             Wanted wanted = request.wanted;
             long size = wanted.file.sizeBytes();

@@ -27,6 +27,8 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** A file is registered only after enough nodes hold its bytes. */
 class WriteQuorumTest {
@@ -681,5 +683,24 @@ class WriteQuorumTest {
         time.runAll();
         assertThat(puts).allSatisfy(put -> assertThat(put).isCompleted());
         assertThat(requestedMembers).hasSizeLessThan(20);
+    }
+
+    /** 24 paths fill the first request. On a fast link, each request has twice as many as the one before. */
+    @ParameterizedTest
+    @CsvSource({"0, 3", "2000, 7"})
+    void longPathsShareARequestOnlyWhileTheMemberRespondsQuickly(int responseMillis, int requests) {
+        voters.remove(C);
+        responses.put(B, () -> {
+            time.skip(Duration.ofMillis(responseMillis).dividedBy(24));
+            return HoldAnswer.held(manifest.round(), 10);
+        });
+        FilePath path = FilePath.of("abc/".repeat(255) + "file");
+        FileToHold file = new FileToHold(path, Sha256.of(new byte[32]), 10, Attributes.NONE);
+
+        CompletableFuture<Long> put = quorum.hold(Collections.nCopies(24 + 48 + 96, file), 0, true);
+        time.runAll();
+
+        assertThat(put).isCompleted();
+        assertThat(requestedMembers).hasSize(requests);
     }
 }
