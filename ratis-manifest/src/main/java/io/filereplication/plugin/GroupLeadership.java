@@ -32,7 +32,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.apache.ratis.conf.Parameters;
@@ -282,8 +281,7 @@ final class GroupLeadership implements Succession.Raft {
         participation.abstainFromVotes(isLogStuck() || reachability.isUnableToReplicate());
         if (!isStopping) {
             if (!isOfApplication()) {
-                reachability.probe(
-                        TimeUnit.NANOSECONDS.toSeconds(context.scheduler().nanoTime()) % 2 == 0);
+                reachability.probe(portProbes.isCommonRound());
             }
             succession.check();
         }

@@ -11,7 +11,11 @@ import org.apache.ratis.util.NetUtils;
 
 /**
  * Tests if data ports accept TCP connections. The peer's kernel accepts them, so a busy peer passes, and so does every
- * build. The groups of a server share the probes of an address.
+ * build.
+ *
+ * <p>The groups of a server share the probes of an address. A success holds until the next even second of the clock,
+ * and a failure until the next second. So an open port gets one connection in two seconds, however many groups probe it
+ * and however often, and a {@linkplain #isCommonRound common round} never gets the result of an earlier round.
  *
  * <p>A port whose bytes arrive passes without a probe, which could time out on a full link.
  *
@@ -21,20 +25,33 @@ import org.apache.ratis.util.NetUtils;
  */
 public final class PortProbes {
     private static final int CONNECT_TIMEOUT_MILLIS = 1_500;
-    /** Less than the interval of a group's probes. */
-    private static final Duration SHARED_FOR = Duration.ofMillis(700);
-
+    private static final long SECOND_NANOS = 1_000_000_000;
     private static final Duration RECENT_BYTES = Duration.ofSeconds(2);
 
     private final Scheduler scheduler;
     private final DataConnections connections;
     /** Guarded by this object. */
-    private final Map<String, CompletableFuture<Void>> recent = new HashMap<>();
+    private final Map<String, Probe> recent = new HashMap<>();
+
+    private record Probe(long startSecond, CompletableFuture<Void> result) {
+        boolean hasExpired(long second) {
+            if (!result.isDone()) {
+                return false;
+            }
+            int period = result.isCompletedExceptionally() ? 1 : 2;
+            return Math.floorDiv(second, period) != Math.floorDiv(startSecond, period);
+        }
+    }
 
     /** The workers of {@code scheduler} resolve names and connect. */
     public PortProbes(Scheduler scheduler, DataConnections connections) {
         this.scheduler = scheduler;
         this.connections = connections;
+    }
+
+    /** Returns true in every other second, in which all groups should probe, even the healthy ones. */
+    public boolean isCommonRound() {
+        return second() % 2 == 0;
     }
 
     /** Completes when {@code address} has accepted a connection, or at once if it has just sent bytes. */
@@ -45,15 +62,14 @@ public final class PortProbes {
     }
 
     private synchronized CompletableFuture<Void> probe(String address) {
-        CompletableFuture<Void> probe = recent.get(address);
-        if (probe != null) {
-            return probe;
+        long second = second();
+        Probe last = recent.get(address);
+        if (last != null && !last.hasExpired(second)) {
+            return last.result();
         }
+        recent.values().removeIf(each -> each.hasExpired(second));
         CompletableFuture<Void> begun = new CompletableFuture<>();
-        recent.put(address, begun);
-        scheduler.schedule(SHARED_FOR, () -> {
-            var unused = begun.whenComplete((connected, failure) -> forget(address));
-        });
+        recent.put(address, new Probe(second, begun));
         scheduler.executeSoon(() -> {
             // An interrupt ends the connect of a channel, so a closing server does not wait for the timeout.
             try (SocketChannel channel = SocketChannel.open()) {
@@ -66,7 +82,7 @@ public final class PortProbes {
         return begun;
     }
 
-    private synchronized void forget(String address) {
-        recent.remove(address);
+    private long second() {
+        return Math.floorDiv(scheduler.nanoTime(), SECOND_NANOS);
     }
 }

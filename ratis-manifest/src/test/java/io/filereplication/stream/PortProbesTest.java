@@ -8,11 +8,15 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.ratis.conf.RaftProperties;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class PortProbesTest {
     private final ManualScheduler time = new ManualScheduler();
@@ -33,11 +37,43 @@ class PortProbesTest {
     }
 
     @Test
-    void aPortThatClosesIsNoticedInTheNextRound() throws IOException {
+    void aPortThatClosesIsNoticedInTheNextCommonRound() throws IOException {
         assertThat(probeAfter(Duration.ZERO)).isCompleted();
         port.close();
 
-        assertThat(probeAfter(Duration.ofSeconds(1))).isCompletedExceptionally();
+        assertThat(probeAfter(Duration.ofSeconds(2))).isCompletedExceptionally();
+    }
+
+    @Test
+    void aProbeBetweenTwoCommonRoundsDoesNotDelayTheNextOne() throws IOException {
+        assertThat(probeAfter(Duration.ofMillis(1_900))).isCompleted();
+        assertThat(probes.isCommonRound()).isFalse();
+        port.close();
+
+        assertThat(probeAfter(Duration.ofMillis(100))).isCompletedExceptionally();
+        assertThat(probes.isCommonRound()).isTrue();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 10, 40})
+    void anOpenPortGetsOneConnectionInTwoSecondsFromAnyNumberOfGroups(int groups) {
+        assertThat(connectionsInTwentySeconds(groups)).isEqualTo(10);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 10, 40})
+    void aClosedPortGetsOneAttemptPerSecondFromAnyNumberOfGroups(int groups) throws IOException {
+        port.close();
+
+        assertThat(connectionsInTwentySeconds(groups)).isEqualTo(20);
+    }
+
+    @Test
+    void aProbeIsSharedUntilItEnds() {
+        time.executeWith(never -> {});
+        CompletableFuture<Void> first = probeAfter(Duration.ZERO);
+
+        assertThat(probeAfter(Duration.ofSeconds(5))).isSameAs(first).isNotDone();
     }
 
     @Test
@@ -56,6 +92,16 @@ class PortProbesTest {
 
         assertThat(first).isCompletedExceptionally();
         assertThat(probeAfter(Duration.ofSeconds(1))).isNotSameAs(first);
+    }
+
+    /** Each group probes once a second at a time of its own, as on a busy server that is starting. */
+    private int connectionsInTwentySeconds(int groups) {
+        Set<CompletableFuture<Void>> distinct = new HashSet<>();
+        for (int call = 0; call < 20 * groups; call++) {
+            distinct.add(probes.connect(address()));
+            time.advance(Duration.ofSeconds(1).dividedBy(groups));
+        }
+        return distinct.size();
     }
 
     private CompletableFuture<Void> probeAfter(Duration pause) {
