@@ -6,8 +6,11 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.util.function.CheckedRunnable;
 
 /**
  * The part of the benchmark {@code groups} that compares {@code FileReplicationServer}'s builder with Ratis's. Bare
@@ -23,19 +26,25 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
     private static final Duration SETTLING = Duration.ofSeconds(12);
 
     private static final Duration MAX_WAIT = Duration.ofSeconds(200);
-    /** An idle server connects to each other data port every two seconds, however many groups it has. */
-    private static final double PROBES_PER_SECOND = (MEMBERS - 1) / 2.0;
+    /** No further restart with the same number of groups begins after this time. */
+    private static final Duration REPEATED_FOR = Duration.ofMinutes(1);
 
-    private record Restart(double leaderSeconds, double readySeconds, double cpuSeconds, double connections) {
-        double connectionsBeyondIdle() {
-            return connections - PROBES_PER_SECOND * readySeconds;
+    /**
+     * @param probes the connections to data ports. No files are transferred, so all of them are probes
+     * @param others all other attempts to connect
+     * @param probesPerSecond for each peer, since all servers have started
+     */
+    private record Restart(
+            double leaderSeconds, double cpuSeconds, double probes, double others, double probesPerSecond) {
+        double connections() {
+            return probes + others;
         }
     }
 
     private record Idle(double cpuMillisPerMinute, double kibPerMinute) {}
 
-    /** {@code few} is the restart with half of the groups. */
-    private record Side(Restart few, Restart usual, Idle idle, double threadsPerGroup) {}
+    /** {@code few} are the restarts with half of the groups. */
+    private record Side(Runs<Restart> few, Restart usual, Idle idle, double threadsPerGroup) {}
 
     private int groups() {
         return quick ? 4 : 20;
@@ -48,6 +57,7 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         Side bare = measure(ofRatis);
         ofRatis.kill();
         add("_bare", bare);
+        addConnections("_few_bare", bare.few());
         Workspace.forEachBuild(suffix -> {
             Cluster cluster = new Cluster("files", 1);
             Side files = measure(cluster);
@@ -70,15 +80,22 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
                     files.usual().leaderSeconds() / bare.usual().leaderSeconds());
 
             cluster.growTo(2 * groups());
-            Restart many = cluster.restart(List.of());
+            Runs<Restart> many = cluster.restarts();
             cluster.kill();
-            report.add(Result.once("restart_connections_many" + suffix, "", "", many.connections()));
-            compare(
-                    "restart_connections_growth",
-                    suffix,
-                    "<= 0",
-                    many.connectionsBeyondIdle() - files.few().connectionsBeyondIdle());
+            double growth = addConnections("_many" + suffix, many) - addConnections("_few" + suffix, files.few());
+            compare("restart_connections_growth", suffix, "<= 0", growth);
+            // An idle server probes each peer every two seconds.
+            String goal = suffix.isEmpty() ? "<= 0.5" : "";
+            report.addMeasured("restart_probes_per_second" + suffix, "", goal, many, Restart::probesPerSecond);
         });
+    }
+
+    /** Returns the median of the connections other than probes. */
+    private double addConnections(String suffix, Runs<Restart> runs) {
+        Result others = Result.of("restart_other_connections" + suffix, "", "", runs.each(Restart::others));
+        report.add(others, runs);
+        report.addMeasured("restart_probes" + suffix, "", runs, Restart::probes);
+        return others.value();
     }
 
     /** Restarts the servers on one core. */
@@ -95,12 +112,13 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         report.addMeasured("starved_restart" + suffix, "s", runs, Restart::leaderSeconds);
         report.addMeasured("starved_restart_cpu" + suffix, "s", runs, Restart::cpuSeconds);
         report.addMeasured("starved_restart_connections" + suffix, "", runs, Restart::connections);
+        report.addMeasured("starved_restart_probes" + suffix, "", runs, Restart::probes);
         return runs.values().get(0).leaderSeconds();
     }
 
     private Side measure(Cluster cluster) throws Exception {
         cluster.growTo(groups() / 2);
-        Restart few = cluster.restart(List.of());
+        Runs<Restart> few = cluster.restarts();
         double fewThreads = cluster.settledThreads();
 
         cluster.growTo(groups());
@@ -118,10 +136,9 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         report.add(Result.once("threads_per_group" + suffix, "", "", side.threadsPerGroup()));
         report.add(Result.once("restart" + suffix, "s", "", side.usual().leaderSeconds()));
         report.add(Result.once("restart_cpu" + suffix, "s", "", side.usual().cpuSeconds()));
-        report.add(Result.once(
-                "restart_connections_few" + suffix, "", "", side.few().connections()));
         report.add(
                 Result.once("restart_connections" + suffix, "", "", side.usual().connections()));
+        report.add(Result.once("restart_probes" + suffix, "", "", side.usual().probes()));
     }
 
     private void compare(String name, String suffix, String goal, double value) {
@@ -138,13 +155,13 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         return Double.parseDouble(line.split(":? +|:", -1)[1]) / MEMBERS;
     }
 
-    /** The TCP connections that each server has tried to open. */
-    private static double connections() throws IOException {
-        List<List<String>> tcp = Files.readAllLines(Path.of("/proc/self/net/snmp")).stream()
-                .filter(line -> line.startsWith("Tcp:"))
-                .map(line -> List.of(line.split(" ", -1)))
-                .toList();
-        return Double.parseDouble(tcp.get(1).get(tcp.get(0).indexOf("ActiveOpens"))) / MEMBERS;
+    /**
+     * Extends a time span to even seconds of the clock, which all processes share. A server probes once between two of
+     * them, so an incomplete period would make the rate look higher.
+     */
+    private static long secondsOfCompletePeriods(long fromNanos, long toNanos) {
+        long period = TimeUnit.SECONDS.toNanos(2);
+        return 2 * (Math.floorDiv(toNanos, period) - Math.floorDiv(fromNanos, period) + 1);
     }
 
     private final class Cluster {
@@ -153,13 +170,16 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
         private final List<String> peers = new ArrayList<>();
         private final List<Path> homes = new ArrayList<>();
         private final List<ChildProcess> servers = new ArrayList<>();
+        private final Set<Integer> dataPorts = new HashSet<>();
         private int groups;
 
         Cluster(String kind, int factor) throws IOException {
             this.kind = kind;
             this.factor = factor;
             for (int i = 0; i < MEMBERS; i++) {
-                peers.add("n" + i + "," + FreePorts.next() + "," + FreePorts.next());
+                int dataPort = FreePorts.next();
+                dataPorts.add(dataPort);
+                peers.add("n" + i + "," + FreePorts.next() + "," + dataPort);
                 homes.add(workspace.inMemory("server"));
             }
             start(List.of());
@@ -179,23 +199,37 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
             while (groups < factor * count) {
                 var unused = mean("add " + groups++);
             }
-            if (!awaitNone("unready")) {
+            if (!awaitNone("unready", () -> {})) {
                 throw new IOException("The new groups are not ready after " + MAX_WAIT);
             }
+        }
+
+        Runs<Restart> restarts() throws Exception {
+            return Runs.within(REPEATED_FOR, 3, 3, () -> restart(List.of()));
         }
 
         /** A restart that exceeds {@link #MAX_WAIT} is reported with that time. */
         Restart restart(List<String> prefix) throws Exception {
             kill();
-            double before = connections();
+            ConnectionCount count = new ConnectionCount(dataPorts);
             long begun = System.nanoTime();
             start(prefix);
-            boolean hasLeaders = awaitNone("leaderless");
+            var unused = mean("leaderless 0"); // A server replies once it has started.
+            long earlyProbes = count.get().toPorts();
+            long started = System.nanoTime();
+            boolean hasLeaders = awaitNone("leaderless", count::sample);
             double seconds = (System.nanoTime() - begun) / 1e9;
-            if (!hasLeaders || !awaitNone("unready")) {
+            if (!hasLeaders || !awaitNone("unready", count::sample)) {
                 report.describe("A restart with " + groups + " groups has not ended after " + MAX_WAIT);
             }
-            return new Restart(seconds, (System.nanoTime() - begun) / 1e9, cpuSeconds(), connections() - before);
+            ConnectionCount.Counts counts = count.get();
+            double runningSeconds = secondsOfCompletePeriods(started, System.nanoTime());
+            return new Restart(
+                    seconds,
+                    cpuSeconds(),
+                    (double) counts.toPorts() / MEMBERS,
+                    (double) counts.others() / MEMBERS,
+                    (counts.toPorts() - earlyProbes) / runningSeconds / (MEMBERS * (MEMBERS - 1)));
         }
 
         double settledThreads() throws Exception {
@@ -211,12 +245,13 @@ record BuilderBenchmark(Workspace workspace, Report report, boolean quick) {
             return new Idle((cpuSeconds() - cpu) * 1_000 / minutes, (sentBytes() - bytes) / 1_024 / minutes);
         }
 
-        private boolean awaitNone(String request) throws Exception {
+        private boolean awaitNone(String request, CheckedRunnable<IOException> meanwhile) throws Exception {
             long end = System.nanoTime() + MAX_WAIT.toNanos();
             while (mean(request + " " + groups) > 0) {
                 if (System.nanoTime() - end > 0) {
                     return false;
                 }
+                meanwhile.run();
                 TimeUnit.MILLISECONDS.sleep(200);
             }
             return true;
