@@ -74,7 +74,8 @@ public final class SlowSnapshotFix {
         /** Sends all pieces but the last, and returns that one. After an exception, Ratis logs it and tries again. */
         @Override
         public Iterable<InstallSnapshotRequestProto> newInstallSnapshotRequests(String id, SnapshotInfo snapshot) {
-            Iterable<InstallSnapshotRequestProto> chunks = super.newInstallSnapshotRequests(transferId(snapshot), snapshot);
+            Iterable<InstallSnapshotRequestProto> chunks =
+                    super.newInstallSnapshotRequests(transferId(snapshot), snapshot);
             try {
                 Channel channel = channel();
                 if (channel == null) {
@@ -97,7 +98,8 @@ public final class SlowSnapshotFix {
          */
         private String transferId(SnapshotInfo snapshot) {
             String source = getServer().getId() + "/" + snapshot.getTermIndex();
-            return UUID.nameUUIDFromBytes(source.getBytes(StandardCharsets.UTF_8)).toString();
+            return UUID.nameUUIDFromBytes(source.getBytes(StandardCharsets.UTF_8))
+                    .toString();
         }
 
         private @Nullable Channel channel() throws IOException {

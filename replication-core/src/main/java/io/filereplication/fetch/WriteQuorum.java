@@ -371,7 +371,9 @@ public final class WriteQuorum {
         }
 
         boolean isFull(int files, long bytes, int nameBytes) {
-            return files >= Protocol.MAX_HELD_FILES || bytes >= Protocol.MAX_RESPONSE_BYTES || nameBytes >= maxNameBytes;
+            return files >= Protocol.MAX_HELD_FILES
+                    || bytes >= Protocol.MAX_RESPONSE_BYTES
+                    || nameBytes >= maxNameBytes;
         }
 
         void onMessageEnd(int nameBytes, boolean isQuick) {
@@ -721,7 +723,8 @@ public final class WriteQuorum {
         boolean keepsUp = false;
         try {
             if (!requests.isEmpty()) {
-                List<FileToHold> files = requests.stream().map(HoldRequest::file).toList();
+                List<FileToHold> files =
+                        requests.stream().map(HoldRequest::file).toList();
                 long bytes = files.stream().mapToLong(FileToHold::sizeBytes).sum();
                 int nameBytes = files.stream().mapToInt(WriteQuorum::nameBytes).sum();
                 long sentNanos = scheduler.nanoTime();

@@ -38,8 +38,8 @@ public final class Protocol {
     public static final int MAX_REQUEST_BYTES = 1 << 20;
 
     /**
-     * The bytes of paths and attributes that a request may have on any link. No byte comes back before the whole request
-     * has arrived, so a longer one would time out on a slow link.
+     * The bytes of paths and attributes that a request may have on any link. No byte comes back before the whole
+     * request has arrived, so a longer one would time out on a slow link.
      */
     public static final int NAME_BYTES_OF_ANY_LINK = 24 << 10;
     /** Length of a frame before its data. */
