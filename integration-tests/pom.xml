@@ -15,6 +15,8 @@
   <properties>
     <maven.deploy.skip>true</maven.deploy.skip>
     <maven.install.skip>true</maven.install.skip>
+    <!-- Release 0.7.0, from which the upgrade tests start. docs/internals/releases.md says why it is not the newest. -->
+    <released.commit>cf607b22</released.commit>
   </properties>
 
   <dependencies>
@@ -162,6 +164,11 @@
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-failsafe-plugin</artifactId>
+        <configuration>
+          <systemPropertyVariables>
+            <released.commit>${released.commit}</released.commit>
+          </systemPropertyVariables>
+        </configuration>
         <executions>
           <execution>
             <id>cluster-tests</id>
@@ -248,7 +255,6 @@
       <!-- Runs nodes of a released build beside nodes of this one. docs/internals/releases.md has the command. -->
       <id>mixed</id>
       <properties>
-        <released.commit>cf607b22</released.commit>
         <released.jar>${project.build.directory}/released-${released.commit}.jar</released.jar>
       </properties>
       <build>

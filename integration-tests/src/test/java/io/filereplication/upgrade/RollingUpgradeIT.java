@@ -10,22 +10,22 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Short rolling upgrades from the last release in the changelog, which this test builds from the clone's history. */
+/**
+ * Short rolling upgrades from the release in {@code released.commit}, which this test builds from the clone's history.
+ */
 @Tag("slow")
 @DisabledOnOs(OS.WINDOWS)
 class RollingUpgradeIT {
     private static final List<String> NODES = List.of("n1", "n2", "n3");
-    private static final Pattern RELEASE_ROW = Pattern.compile("(?m)^\\| [\\d.]+ \\| `(\\p{XDigit}+)` \\|$");
     private static final int BUILD_MINUTES = 20;
     private static final int CHUNK_BYTES = 1 << 20;
 
@@ -37,8 +37,8 @@ class RollingUpgradeIT {
     private Commands commands;
 
     @Test
-    void theNodesOfTheLastReleaseAreUpgradedInTurnAndOneGoesBack() throws Exception {
-        Path released = build(lastRelease());
+    void theNodesOfAReleaseAreUpgradedInTurnAndOneGoesBack() throws Exception {
+        Path released = build(releasedCommit());
         try (Commands running = new Commands(home)) {
             commands = running;
             Path present = commands.use(released);
@@ -63,8 +63,8 @@ class RollingUpgradeIT {
 
     /** In the end, each build also starts from the directories of the other one. */
     @Test
-    void groupsMoveAndAreDeletedBetweenServersOfTheLastReleaseAndOfThisBuild() throws Exception {
-        Path released = build(lastRelease());
+    void groupsMoveAndAreDeletedBetweenServersOfAReleaseAndOfThisBuild() throws Exception {
+        Path released = build(releasedCommit());
         Path present = Commands.archivedJar();
         try (Commands running = new Commands(home)) {
             GroupHosts hosts = new GroupHosts(running);
@@ -138,10 +138,9 @@ class RollingUpgradeIT {
         hosts.deleteFiles("shared", "n2", "n1");
     }
 
-    private static String lastRelease() throws IOException {
-        Matcher row = RELEASE_ROW.matcher(Files.readString(Path.of("../CHANGELOG.md")));
-        assertThat(row.find()).as("CHANGELOG.md has a table of releases").isTrue();
-        return row.group(1);
+    private static String releasedCommit() {
+        return Objects.requireNonNull(
+                System.getProperty("released.commit"), "released.commit is not set. Run this test with Maven");
     }
 
     private Path build(String commit) throws Exception {
