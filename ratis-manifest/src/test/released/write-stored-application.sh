@@ -6,6 +6,7 @@
 # n1 also has a further group with one file. n2 has deleted such a group, and n3 has removed only the file group of one.
 # n2 has also deleted a group that it shared with n1, and still serves its files.
 # Two groups have moved from n3 to n2. n1 and n3 have both deleted a group. n3 has deleted a group whose id n1 has used again.
+# Another group with a reused id has moved from n1 to n3, which has renamed the storage root and the log of the earlier group.
 set -euo pipefail
 trap 'echo "Line $LINENO failed: $BASH_COMMAND" >&2' ERR
 jar=$(realpath "$1") archive=$(realpath -m "$2")
@@ -25,8 +26,11 @@ for node in n1 n2 n3; do
     [ -n "$(find $node -maxdepth 1 -name 'group-*')" ]
     [ "$(find $node/raft -path '*/sm/snapshot.*' -printf '%h\n' | sort -u | wc -l)" -ge 2 ]
 done
-[ "$(find n?/groups -name further.txt | wc -l)" = 12 ]
-[ -n "$(find n3/groups -name earlier.txt)" ]
+[ "$(find n?/groups -name further.txt | wc -l)" = 13 ]
+[ -n "$(find n3/groups -path '*/files/earlier.txt')" ]
+[ -n "$(find n3/groups -path '*/files-earlier-*/earlier.txt')" ]
+[ "$(find n3/raft -maxdepth 1 -name '*-earlier-*' | wc -l)" = 1 ]
+for key in history= left=true 'last\.' 'change\.'; do grep -q "^$key" n3/raft/*.members; done
 [ "$(find n2/raft -name file-group | wc -l)" = 5 ]
 [ "$(grep -l state=SERVING n2/raft/*.members | wc -l)" = 4 ]
 [ "$(grep -l state=UNUSED n2/raft/*.members | wc -l)" = 1 ]

@@ -78,6 +78,8 @@ final class StoredApplication implements AutoCloseable {
     static final RaftGroupId DELETED_ON_BOTH = RaftGroupId.valueOf(new UUID(41, 8));
     /** Since 0.7.0: n3 has deleted a group of this id with {@code earlier.txt}. n1 has a new group of the same id. */
     static final RaftGroupId REUSED = RaftGroupId.valueOf(new UUID(41, 9));
+    /** Since 0.8.0: like {@link #REUSED}, but the new group has moved to n3, which has renamed the earlier files. */
+    static final RaftGroupId WITH_EARLIER_FILES = RaftGroupId.valueOf(new UUID(41, 10));
 
     static final String LARGE = "a large file\n".repeat(200_000);
     static final Attributes HOT = Attributes.of(Map.of("tier", "hot"));
@@ -182,11 +184,15 @@ final class StoredApplication implements AutoCloseable {
         n1.awaitSetAside(DELETED_ON_BOTH);
         n3.awaitSetAside(DELETED_ON_BOTH);
 
-        n3.addGroup(REUSED);
-        n3.files(REUSED).put(FilePath.of("earlier.txt"), source("a file of the earlier group"), Attributes.NONE);
-        n3.deleteGroup(REUSED);
-        n3.awaitSetAside(REUSED);
-        n1.addGroupWithFile(REUSED);
+        for (RaftGroupId group : List.of(REUSED, WITH_EARLIER_FILES)) {
+            n3.addGroup(group);
+            n3.files(group).put(FilePath.of("earlier.txt"), source("a file of the earlier group"), Attributes.NONE);
+            n3.deleteGroup(group);
+            n3.awaitSetAside(group);
+            n1.addGroupWithFile(group);
+        }
+        n1.move(WITH_EARLIER_FILES, n3);
+        n1.deleteFiles(WITH_EARLIER_FILES);
     }
 
     private void awaitSetAside(RaftGroupId group) throws Exception {
@@ -230,7 +236,7 @@ final class StoredApplication implements AutoCloseable {
         files(group).awaitLocal(FilePath.of("further.txt"), TIMEOUT).get();
     }
 
-    private void deleteGroup(RaftGroupId group) throws IOException {
+    void deleteGroup(RaftGroupId group) throws IOException {
         RaftServer raft = server.server();
         raft.groupManagement(
                 GroupManagementRequest.newRemove(ClientId.randomId(), raft.getId(), 1, group, true, false));
@@ -274,6 +280,10 @@ final class StoredApplication implements AutoCloseable {
 
     ReplicatedGroup group() {
         return server.group(GROUP.getGroupId());
+    }
+
+    List<String> problems(RaftGroupId group) {
+        return server.group(group).members().here().problems();
     }
 
     FileReplication files() {

@@ -9,12 +9,15 @@ import io.filereplication.DeletedFile;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.Sha256;
+import io.filereplication.beside.RecordFormat;
 import io.filereplication.cli.Said;
 import io.filereplication.config.NodeKeys;
 import io.filereplication.disk.Names;
+import io.filereplication.manifest.RaftDirectory;
 import io.filereplication.node.RunningNode;
 import io.filereplication.node.config.ProcessSettings;
 import io.filereplication.s3.Call;
+import io.filereplication.setup.FileGroupDirectories;
 import io.filereplication.testing.FreePorts;
 import java.io.StringReader;
 import java.net.BindException;
@@ -31,9 +34,11 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.thirdparty.com.google.gson.JsonObject;
 import org.junit.jupiter.api.AfterEach;
@@ -69,6 +74,8 @@ class StoredDataTest {
     private static final Pattern BEFORE_STORED_MEMBERS = Pattern.compile("application-0\\.([45]\\.|6\\.0-145e5e72)");
 
     private static final Pattern BEFORE_MOVED_GROUPS = Pattern.compile("application-0\\.[456]\\.");
+
+    private static final Pattern BEFORE_STORED_HISTORIES = Pattern.compile("application-0\\.[4567]\\.");
     /** The state of the completed upload, that of the unfinished one, and its part. */
     private static final int HIDDEN_FILES = 3;
 
@@ -121,10 +128,17 @@ class StoredDataTest {
     }
 
     static List<Path> applicationsWithMovedGroups() throws Exception {
+        return applicationsExcept(BEFORE_MOVED_GROUPS);
+    }
+
+    static List<Path> applicationsWithStoredHistories() throws Exception {
+        return applicationsExcept(BEFORE_STORED_HISTORIES);
+    }
+
+    private static List<Path> applicationsExcept(Pattern older) throws Exception {
         return applications().stream()
-                .filter(archive -> !BEFORE_MOVED_GROUPS
-                        .matcher(archive.getFileName().toString())
-                        .lookingAt())
+                .filter(archive ->
+                        !older.matcher(archive.getFileName().toString()).lookingAt())
                 .toList();
     }
 
@@ -163,6 +177,81 @@ class StoredDataTest {
             assertThat(rootOf("n3", StoredApplication.REUSED).resolve("earlier.txt"))
                     .doesNotExist();
         }
+    }
+
+    /** A server would hide a record that it cannot read, because it then takes the members from the log. */
+    @ParameterizedTest
+    @MethodSource("applicationsWithStoredHistories")
+    void theStoredMembersKeepEveryKeyWhenTheyAreReadAndWritten(Path archive) throws Exception {
+        unpack(archive);
+        List<String> keys = new ArrayList<>();
+        for (String node : NODES) {
+            Path raft = home.resolve(node).resolve("raft");
+            RaftProperties properties = new RaftProperties();
+            properties.set("raft.server.storage.dir", raft.toString());
+            for (Path file : RaftDirectory.list(raft, "*.members")) {
+                RaftGroupId id = RaftGroupId.valueOf(
+                        UUID.fromString(file.getFileName().toString().replace(".members", "")));
+                FileGroupDirectories directories = new FileGroupDirectories(id, properties);
+                Properties stored = load(file);
+
+                RecordFormat.write(RecordFormat.read(directories), directories, id);
+
+                assertThat(load(file)).as("%s", home.relativize(file)).containsAllEntriesOf(stored);
+                keys.addAll(stored.stringPropertyNames());
+            }
+        }
+        assertThat(keys).contains("history", "confirmed", "left", "last.n2").anyMatch(key -> key.startsWith("change."));
+    }
+
+    @ParameterizedTest
+    @MethodSource("applicationsWithStoredHistories")
+    void theFilesOfAnEarlierGroupAreReportedButNeitherServedNorDeleted(Path archive) throws Exception {
+        unpack(archive);
+        RaftGroupId renamed = StoredApplication.WITH_EARLIER_FILES;
+        Path earlierRoot = earlierDirectoryIn(rootOf("n3", renamed).getParent());
+        Path earlierLog = earlierDirectoryIn(home.resolve("n3/raft"));
+        try (StoredApplication n1 = new StoredApplication(home, "n1");
+                StoredApplication n2 = new StoredApplication(home, "n2");
+                StoredApplication n3 = new StoredApplication(home, "n3")) {
+            assertHasFurtherFile(n3, "n3", renamed);
+            assertThat(n3.files(renamed).get(FilePath.of("earlier.txt"))).isNull();
+            await().atMost(TIMEOUT)
+                    .untilAsserted(() -> assertThat(n3.problems(renamed))
+                            .anyMatch(problem ->
+                                    problem.contains(earlierRoot.getFileName().toString())));
+
+            n3.deleteGroup(renamed);
+            n3.deleteFiles(renamed);
+            assertThat(rootOf("n3", renamed)).doesNotExist();
+            assertThat(earlierRoot.resolve("earlier.txt")).hasContent("a file of the earlier group");
+            assertThat(earlierLog.resolve("current")).isNotEmptyDirectory();
+
+            // Only the stored last voters, n1 and n3, show that this is a new group.
+            RaftGroupId reused = StoredApplication.DELETED_ON_BOTH;
+            n1.addGroup(reused);
+            Path source = Files.writeString(home.resolve("source"), "new");
+            await("a put succeeds after the server has closed the earlier files")
+                    .atMost(TIMEOUT)
+                    .ignoreExceptions()
+                    .untilAsserted(() -> n1.files(reused).put(FilePath.of("new.txt"), source, Attributes.NONE));
+            assertThat(n1.files(reused).get(FilePath.of("further.txt"))).isNull();
+            assertThat(earlierDirectoryIn(rootOf("n1", reused).getParent()).resolve("further.txt"))
+                    .hasContent("a further file");
+            assertHasFurtherFile(n2, "n2", StoredApplication.MOVED.get(0));
+        }
+    }
+
+    private static Path earlierDirectoryIn(Path parent) throws Exception {
+        List<Path> found = RaftDirectory.list(parent, "*-earlier-*");
+        assertThat(found).hasSize(1);
+        return found.get(0);
+    }
+
+    private static Properties load(Path file) throws Exception {
+        Properties properties = new Properties();
+        properties.load(new StringReader(Files.readString(file)));
+        return properties;
     }
 
     private Path rootOf(String node, RaftGroupId group) {
@@ -418,8 +507,7 @@ class StoredDataTest {
 
     /** Sends a request to n2 with the stored key. */
     private Call.Response s3(String method, String target, String body) throws Exception {
-        Properties key = new Properties();
-        key.load(new StringReader(Files.readString(home.resolve("n2/s3-keys"))));
+        Properties key = load(home.resolve("n2/s3-keys"));
         Call.Response response = new Call(s3, Instant.now(), method, target)
                 .key(key.getProperty("aws_access_key_id"), key.getProperty("aws_secret_access_key"))
                 .body(body)
