@@ -600,7 +600,7 @@ final class Checks {
         }
         PullerConfig config = life.config();
         // What waits for its next attempt may come back to the queue at once, and each worker may have a queue's worth.
-        int most = (config.queueSize() + config.waitingSize()) * (2 + config.workers());
+        int most = (config.queueSize() + probe.newFileAllowance() + config.waitingSize()) * (2 + config.workers());
         if (counts.fails(Check.PULLS_ARE_BOUNDED, probe.size() > most)) {
             violated(life.node(), probe.size() + " pulls are known, the bound is " + most);
         }

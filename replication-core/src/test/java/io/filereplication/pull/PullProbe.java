@@ -67,6 +67,11 @@ public final class PullProbe {
                 all().stream().filter(pull -> of(pull) != State.AWAITS_CHANGE).count();
     }
 
+    /** The number of newly registered files that the queue takes beyond its size. */
+    public int newFileAllowance() {
+        return puller.parts.peers().routes() == null ? 0 : puller.parts.config().newFileAllowance();
+    }
+
     /**
      * Returns the small or large file that waits longest for a worker while no worker pulls a file of this kind.
      * Returns null if there is no such file or if pulls are paused.
