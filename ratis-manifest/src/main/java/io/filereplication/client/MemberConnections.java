@@ -24,6 +24,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
@@ -70,6 +71,8 @@ import org.jspecify.annotations.Nullable;
  * large packets, they would otherwise hold up the small ones, and the server would look unreachable. For a minute after
  * a timeout, smaller proposals and status requests also use such a <em>lane</em>.
  *
+ * <p>While the server {@linkplain #isStarting starts its groups}, it uses no lanes, and timeouts replace nothing.
+ *
  * <p>A connection on which another server replies, or whose name has moved to another address, is replaced too. The
  * caller still gets the reply, because a joining node may know a member by a former id.
  *
@@ -106,6 +109,11 @@ public final class MemberConnections implements AutoCloseable {
 
     private static final String COMMON_LANE = "";
 
+    /** Less than a request's timeout, so that a server with one group reacts to the first timeout. */
+    private static final Duration START_OF_GROUP = Duration.ofSeconds(2);
+
+    private static final Duration MAX_START = Duration.ofMinutes(2);
+
     private final RaftProperties properties;
     private final Parameters parameters;
     private final TimeDuration timeout;
@@ -120,6 +128,9 @@ public final class MemberConnections implements AutoCloseable {
     /** The last timeout of a proposal or a status request, by the key of its own lane. */
     private final Map<String, Long> timedOutNanos = new ConcurrentHashMap<>();
 
+    private final long createdNanos;
+    private final AtomicInteger startedGroups = new AtomicInteger();
+
     private volatile boolean isClosed;
 
     /** The tasks of {@code worker} may block for seconds. */
@@ -131,6 +142,21 @@ public final class MemberConnections implements AutoCloseable {
         this.services = new ServiceAddresses(properties);
         this.worker = worker;
         this.time = time;
+        this.createdNanos = time.nanoTime();
+    }
+
+    /** Call this once for each group. */
+    public void onGroupStart() {
+        startedGroups.incrementAndGet();
+    }
+
+    /**
+     * Returns true during the first two seconds for each group, up to two minutes. When servers with many groups start
+     * together, requests time out for lack of processor time, and new connections would only take more of it.
+     */
+    public boolean isStarting() {
+        long age = time.nanoTime() - createdNanos;
+        return age < MAX_START.toNanos() && age < START_OF_GROUP.toNanos() * startedGroups.get();
     }
 
     /**
@@ -146,6 +172,9 @@ public final class MemberConnections implements AutoCloseable {
 
     /** Sends the request once. Does not wait for the peer. */
     CompletableFuture<RaftClientReply> send(RaftPeer peer, RaftClientRequest request) {
+        if (isStarting()) {
+            return send(peer, COMMON_LANE, request);
+        }
         ByteString content =
                 Objects.requireNonNullElse(request.getMessage(), Message.EMPTY).getContent();
         boolean isStatus = MemberRequests.isNodeStatus(content);
@@ -512,7 +541,7 @@ public final class MemberConnections implements AutoCloseable {
         private synchronized boolean isSilent() {
             sendingTime = SENDING_TIME.after(sendingTime);
             long now = time.nanoTime();
-            if (now - silentSinceNanos < silence.toNanos()) {
+            if (now - silentSinceNanos < silence.toNanos() || isStarting()) {
                 return false;
             }
             silence = SILENCE.after(silence);

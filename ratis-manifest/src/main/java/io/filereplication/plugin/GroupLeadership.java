@@ -110,6 +110,7 @@ final class GroupLeadership implements Succession.Raft {
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
         this.staleConnections = node.staleConnections;
+        node.memberConnections.onGroupStart();
         transfers = node.applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
@@ -266,7 +267,9 @@ final class GroupLeadership implements Succession.Raft {
         polled = division;
         if (division != null) {
             logNewLeader(division);
-            watchConnections(division);
+            if (!context.node().memberConnections.isStarting()) {
+                watchConnections(division);
+            }
             if (!isOfApplication()) {
                 BlockedAppenderFix.apply(division);
                 watchDeliveries(division);

@@ -62,6 +62,8 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
 @Tag("slow")
@@ -270,6 +272,24 @@ class MemberConnectionsTest {
 
             awaitNewConnection(silent, second, connections);
         }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, 3", "20, 40", "500, 120"})
+    void aSilentConnectionStaysWhileTheServerStartsItsGroups(int groups, int replacedSecond) throws Exception {
+        ServerSocket silent = listen();
+        MemberConnections connections = connections(1);
+        for (int i = 0; i < groups; i++) {
+            connections.onGroupStart();
+        }
+        silent.setSoTimeout(50);
+        awaitNewConnection(silent, 0, connections);
+
+        timeOutAt(replacedSecond - 1, connections);
+        timeOutAt(replacedSecond - 1, connections);
+        assertThatThrownBy(silent::accept).isInstanceOf(SocketTimeoutException.class);
+
+        awaitNewConnection(silent, replacedSecond, connections);
     }
 
     @Test
