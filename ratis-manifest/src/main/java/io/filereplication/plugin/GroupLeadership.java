@@ -267,7 +267,9 @@ final class GroupLeadership implements Succession.Raft {
         polled = division;
         if (division != null) {
             logNewLeader(division);
-            if (!context.node().memberConnections.isStarting()) {
+            if (context.node().memberConnections.isStarting()) {
+                connections.clear();
+            } else {
                 watchConnections(division);
             }
             if (!isOfApplication()) {
