@@ -226,6 +226,33 @@ class ProgressIT {
     }
 
     @Test
+    void anEntryThatTakesLongerThanTheRequestTimeoutTravelsOnce() throws Exception {
+        RaftServerConfigKeys.Rpc.setTimeoutMin(cluster.properties, TimeDuration.valueOf(6, TimeUnit.SECONDS));
+        RaftServerConfigKeys.Rpc.setTimeoutMax(cluster.properties, TimeDuration.valueOf(7, TimeUnit.SECONDS));
+        FaultyProxy link = closer.add(new FaultyProxy(cluster.peer(3).getAddress(), true));
+        start(peer -> RaftPeer.newBuilder(peer)
+                .setAddress(peer.equals(cluster.peer(3)) ? link.address() : peer.getAddress())
+                .setPriority(peer.equals(cluster.peer(1)) ? 1 : 0)
+                .build());
+        Member leader = cluster.member(1);
+        cluster.await("n1 leads", () -> leader.leads(cluster.id()));
+        // The fix needs a second to reach a new leader.
+        long ledNanos = System.nanoTime();
+        cluster.await("n1 has led for 3 s", () -> System.nanoTime() - ledNanos > TimeUnit.SECONDS.toNanos(3));
+
+        // The entry takes 8 s. A copy would arrive before the later entry.
+        link.limitRequests(50_000);
+        commitLargeEntry(leader, 400).get(TestCluster.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        long large = leader.logEnd(cluster.id());
+        cluster.await("n3 has the entry", () -> cluster.member(3).logEnd(cluster.id()) >= large);
+        put(leader, "later");
+        long later = leader.logEnd(cluster.id());
+        cluster.await("n3 has the later entry", () -> cluster.member(3).logEnd(cluster.id()) >= later);
+
+        assertThat(link.heardFromClients().length).isBetween(400_000, 700_000);
+    }
+
+    @Test
     void aListenersForgottenConnectionForHeartbeatsIsReplaced() throws Exception {
         start(peer -> peer);
         Member listener = cluster.add(Member::new);

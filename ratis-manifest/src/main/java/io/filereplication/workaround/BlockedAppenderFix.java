@@ -7,6 +7,7 @@ import java.util.stream.Stream;
 import org.apache.ratis.grpc.server.GrpcLogAppender;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.thirdparty.io.grpc.stub.CallStreamObserver;
+import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -16,21 +17,33 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The fix drops a request for which the stream has no room before a heartbeat is due. Ratis repeats it like any lost
  * request.
+ *
+ * <p>Ratis also sends an entry again if it is not confirmed within the request timeout of 3 s, and the copies delay the
+ * next entries on a slow link. The fix waits for at least three election timeouts, which the operator has fitted to the
+ * network.
  */
 public final class BlockedAppenderFix {
+    private static final int ELECTION_TIMEOUTS_PER_REQUEST = 3;
+
     private BlockedAppenderFix() {}
 
     /** Call this about once a second, because Ratis opens a new stream after each error. Never blocks. */
     public static void apply(RaftServer.Division division) {
         Duration maxWait = Duration.ofMillis(division.properties().minRpcTimeoutMs() / 4);
+        TimeDuration requestTimeout = division.properties().minRpcTimeout().multiply(ELECTION_TIMEOUTS_PER_REQUEST);
         PrivateAccess.APPEND_STREAM.use(division, ratis -> {
             Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
             if (leader == null) {
                 return;
             }
             for (Object appender : ((Stream<?>) ratis.call(leader, "getLogAppenders")).toList()) {
-                Object streams =
-                        appender instanceof GrpcLogAppender ? ratis.call(appender, "appendLogRequestObserver") : null;
+                if (!(appender instanceof GrpcLogAppender)) {
+                    continue;
+                }
+                if (requestTimeout.compareTo((TimeDuration) ratis.call(appender, "requestTimeoutDuration")) > 0) {
+                    ratis.set(appender, "requestTimeoutDuration", requestTimeout);
+                }
+                Object streams = ratis.call(appender, "appendLogRequestObserver");
                 if (streams != null
                         && ratis.call(streams, "heartbeat") != null
                         && ratis.call(streams, "appendLog") instanceof CallStreamObserver<?> entries

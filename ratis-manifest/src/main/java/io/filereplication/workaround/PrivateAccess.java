@@ -116,6 +116,7 @@ public final class PrivateAccess {
             field("RaftServerImpl", "role", Object.class),
             method("RoleInfo", "getLeaderState", Optional.class),
             method("LeaderStateImpl", "getLogAppenders", Stream.class),
+            field("grpc.server.GrpcLogAppender", "requestTimeoutDuration", TimeDuration.class),
             field("grpc.server.GrpcLogAppender", "appendLogRequestObserver", Object.class),
             field("grpc.server.GrpcLogAppender$StreamObservers", "heartbeat", Object.class),
             field("grpc.server.GrpcLogAppender$StreamObservers", "appendLog", Object.class));
