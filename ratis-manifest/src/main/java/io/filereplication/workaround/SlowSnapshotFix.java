@@ -26,7 +26,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Lets a snapshot pass a slow link. Ratis 3.3.0 sends chunks of 16 MB, and no heartbeats while a chunk travels. A
  * leader that needs this follower for its quorum therefore steps down, and the follower rejects the chunk of the old
- * term. The addition of a new member ends with the staging timeout.
+ * term.
  *
  * <p>The fix sends the snapshot as {@link SnapshotPieces}. Smaller chunks in Ratis's own transfer would not do: its
  * settings apply to all groups, and with more than eight chunks it waits for the timeout after each error.
