@@ -23,8 +23,8 @@ import org.apache.ratis.thirdparty.io.grpc.Status;
 
 /**
  * One attempt to send Ratis's chunks of a snapshot in pieces that take a fraction of a second each. The pieces and
- * their replies then serve as heartbeats, and the timeout applies to each reply. A piece is an ordinary chunk, so
- * the follower needs no support for it.
+ * their replies then serve as heartbeats, and the timeout applies to each reply. A piece is an ordinary chunk, so the
+ * follower needs no support for it.
  *
  * <p>Used by one thread.
  */
