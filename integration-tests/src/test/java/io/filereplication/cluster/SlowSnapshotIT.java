@@ -6,12 +6,8 @@ import io.filereplication.Attributes;
 import io.filereplication.FileChange;
 import io.filereplication.FilePath;
 import io.filereplication.log.Closer;
-import io.filereplication.plugin.FileReplicationServer;
-import io.filereplication.plugin.ReplicatedGroup;
-import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.conf.RaftProperties;
@@ -19,7 +15,6 @@ import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.server.RaftServerConfigKeys;
-import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.util.TimeDuration;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -31,41 +26,15 @@ class SlowSnapshotIT {
     @TempDir
     Path directory;
 
-    private static final class Host extends Member {
-        @SuppressWarnings("NullAway.Init")
-        ReplicatedGroup replicated;
-
-        Host(RaftPeer peer, Path directory, RaftProperties properties) {
-            super(peer, directory, properties);
-        }
-
-        @Override
-        public void start(RaftGroup group) throws IOException {
-            RaftProperties settings = serverProperties();
-            RaftServerConfigKeys.setStorageDir(settings, List.of(raftDirectory().toFile()));
-            FileReplicationServer built = FileReplicationServer.newBuilder()
-                    .setServerId(peer().getId())
-                    .setGroup(group)
-                    .setProperties(settings)
-                    .setStateMachine(new BaseStateMachine())
-                    .setFiles(storageRoot(), port(peer().getDataStreamAddress()))
-                    .configurePlugin(plugin -> plugin.setSecrets(TestCluster.secrets()))
-                    .build();
-            adopt(built.server(), built);
-            built.start();
-            replicated = built.group(group.getGroupId());
-        }
-    }
-
     @Test
     void aLeaderKeepsItsQuorumWhileTheOnlyOtherVoterGetsASnapshotOverASlowLink() throws Exception {
         try (Closer closer = new Closer("test")) {
             RaftProperties properties = TestCluster.propertiesWithSnapshots(10);
             RaftServerConfigKeys.Rpc.setTimeoutMin(properties, TimeDuration.valueOf(4, TimeUnit.SECONDS));
             RaftServerConfigKeys.Rpc.setTimeoutMax(properties, TimeDuration.valueOf(5, TimeUnit.SECONDS));
-            TestCluster cluster = closer.add(new TestCluster(directory, 3, properties, Host::new));
-            Host leader = (Host) cluster.member(1);
-            Host behind = (Host) cluster.member(3);
+            TestCluster cluster = closer.add(new TestCluster(directory, 3, properties, BuilderMember::new));
+            BuilderMember leader = (BuilderMember) cluster.member(1);
+            BuilderMember behind = (BuilderMember) cluster.member(3);
             FaultyProxy link = closer.add(new FaultyProxy(behind.peer().getAddress(), false));
             RaftGroup group = RaftGroup.valueOf(
                     cluster.id(),
@@ -102,7 +71,7 @@ class SlowSnapshotIT {
     }
 
     /** Puts empty files with a kilobyte of attributes each. */
-    private void addToManifest(Host host, String prefix, int count) throws Exception {
+    private void addToManifest(BuilderMember host, String prefix, int count) throws Exception {
         Path empty = Files.write(directory.resolve("empty"), new byte[0]);
         try (FileChange change = host.replicated.files().change()) {
             for (int i = 0; i < count; i++) {

@@ -24,7 +24,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.client.RaftClientConfigKeys;
@@ -71,7 +71,7 @@ import org.jspecify.annotations.Nullable;
  * large packets, they would otherwise hold up the small ones, and the server would look unreachable. For a minute after
  * a timeout, smaller proposals and status requests also use such a <em>lane</em>.
  *
- * <p>While the server {@linkplain #isStarting starts its groups}, it uses no lanes, and timeouts replace nothing.
+ * <p>While the server starts its groups, it uses no lanes, and timeouts replace nothing.
  *
  * <p>A connection on which another server replies, or whose name has moved to another address, is replaced too. The
  * caller still gets the reply, because a joining node may know a member by a former id.
@@ -109,11 +109,6 @@ public final class MemberConnections implements AutoCloseable {
 
     private static final String COMMON_LANE = "";
 
-    /** Less than a request's timeout, so that a server with one group reacts to the first timeout. */
-    private static final Duration START_OF_GROUP = Duration.ofSeconds(2);
-
-    private static final Duration MAX_START = Duration.ofMinutes(2);
-
     private final RaftProperties properties;
     private final Parameters parameters;
     private final TimeDuration timeout;
@@ -121,6 +116,7 @@ public final class MemberConnections implements AutoCloseable {
     private final ServiceAddresses services;
     private final Executor worker;
     private final Ticker time;
+    private final BooleanSupplier isStarting;
 
     /** By id, address and lane. */
     private final Map<String, Connection> connections = new ConcurrentHashMap<>();
@@ -128,13 +124,20 @@ public final class MemberConnections implements AutoCloseable {
     /** The last timeout of a proposal or a status request, by the key of its own lane. */
     private final Map<String, Long> timedOutNanos = new ConcurrentHashMap<>();
 
-    private final long createdNanos;
-    private final AtomicInteger startedGroups = new AtomicInteger();
-
     private volatile boolean isClosed;
 
     /** The tasks of {@code worker} may block for seconds. */
     public MemberConnections(RaftProperties properties, Parameters parameters, Executor worker, Ticker time) {
+        this(properties, parameters, worker, time, () -> false);
+    }
+
+    /** {@code isStarting} returns true while the server starts its groups, and must not block. */
+    public MemberConnections(
+            RaftProperties properties,
+            Parameters parameters,
+            Executor worker,
+            Ticker time,
+            BooleanSupplier isStarting) {
         this.properties = properties;
         this.parameters = parameters;
         this.timeout = RaftClientConfigKeys.Rpc.requestTimeout(properties);
@@ -142,21 +145,7 @@ public final class MemberConnections implements AutoCloseable {
         this.services = new ServiceAddresses(properties);
         this.worker = worker;
         this.time = time;
-        this.createdNanos = time.nanoTime();
-    }
-
-    /** Call this once for each group. */
-    public void onGroupStart() {
-        startedGroups.incrementAndGet();
-    }
-
-    /**
-     * Returns true during the first two seconds for each group, up to two minutes. When servers with many groups start
-     * together, requests time out for lack of processor time, and new connections would only take more of it.
-     */
-    public boolean isStarting() {
-        long age = time.nanoTime() - createdNanos;
-        return age < MAX_START.toNanos() && age < START_OF_GROUP.toNanos() * startedGroups.get();
+        this.isStarting = isStarting;
     }
 
     /**
@@ -172,7 +161,7 @@ public final class MemberConnections implements AutoCloseable {
 
     /** Sends the request once. Does not wait for the peer. */
     CompletableFuture<RaftClientReply> send(RaftPeer peer, RaftClientRequest request) {
-        if (isStarting()) {
+        if (isStarting.getAsBoolean()) {
             return send(peer, COMMON_LANE, request);
         }
         ByteString content =
@@ -541,7 +530,7 @@ public final class MemberConnections implements AutoCloseable {
         private synchronized boolean isSilent() {
             sendingTime = SENDING_TIME.after(sendingTime);
             long now = time.nanoTime();
-            if (now - silentSinceNanos < silence.toNanos() || isStarting()) {
+            if (now - silentSinceNanos < silence.toNanos() || isStarting.getAsBoolean()) {
                 return false;
             }
             silence = SILENCE.after(silence);

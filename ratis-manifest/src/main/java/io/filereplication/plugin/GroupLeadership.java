@@ -110,7 +110,6 @@ final class GroupLeadership implements Succession.Raft {
         this.parameters = node.parameters;
         this.portProbes = node.portProbes;
         this.staleConnections = node.staleConnections;
-        node.memberConnections.onGroupStart();
         transfers = node.applicationThreads.newExecutor(context.name() + "-transfer", 1);
         reachability = new Reachability(
                 context.self(),
@@ -267,7 +266,7 @@ final class GroupLeadership implements Succession.Raft {
         polled = division;
         if (division != null) {
             logNewLeader(division);
-            if (context.node().memberConnections.isStarting()) {
+            if (context.node().startPeriod.isActive()) {
                 connections.clear();
             } else {
                 watchConnections(division);

@@ -50,6 +50,7 @@ final class GroupMonitor {
     private final LocalFiles store;
     private final DiskProbe disks;
     private final Scheduler polling;
+    private final StartPeriod startPeriod;
     private final RemovedLeaderFix removedLeader = new RemovedLeaderFix();
 
     /** {@code polling} has a worker for each poll, so that neither pulls nor a disk that hangs delay the verdicts. */
@@ -76,6 +77,9 @@ final class GroupMonitor {
         this.store = store;
         this.disks = disks;
         this.polling = polling;
+        this.startPeriod = context.node().startPeriod;
+        startPeriod.add(context.id());
+        context.own(() -> startPeriod.remove(context.id()));
     }
 
     /** Call this once. Never blocks. */
@@ -98,6 +102,9 @@ final class GroupMonitor {
             if (division != null) {
                 ListenerFix.apply(division, context.scheduler()::executeSoon);
                 AcceptLogFix.apply(division);
+            }
+            if (puller.catchUpCompleted()) {
+                startPeriod.remove(context.id());
             }
             leadership.poll();
             files.poll(reachability);

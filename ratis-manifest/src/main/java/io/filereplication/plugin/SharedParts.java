@@ -70,6 +70,7 @@ final class SharedParts implements AutoCloseable {
     final EntryArrivals entryArrivals = new EntryArrivals();
     final NodeMetrics metrics;
     final PortProbes portProbes;
+    final StartPeriod startPeriod;
     final StaleConnectionFix staleConnections;
     final MemberConnections memberConnections;
     final MemberPolls polls;
@@ -111,9 +112,10 @@ final class SharedParts implements AutoCloseable {
             capacity = new ServeCapacity(settings.serve(), incoming, outgoing, scheduler);
             metrics = new NodeMetrics(groupThreads.newScheduler(self + "-metrics", 1));
             probeThreads = groupThreads.newScheduler(self + "-probes", PROBE_WORKERS);
+            startPeriod = new StartPeriod(probeThreads);
             staleConnections = new StaleConnectionFix(probeThreads);
-            memberConnections =
-                    new MemberConnections(properties, this.parameters, probeThreads::executeSoon, probeThreads);
+            memberConnections = new MemberConnections(
+                    properties, this.parameters, probeThreads::executeSoon, probeThreads, startPeriod::isActive);
             polls = new MemberPolls(self, memberConnections, probeThreads);
             admin = new AdminClient(properties, this.parameters, memberConnections);
             dataConnections = new DataConnections(self.value(), properties, this.parameters, settings.fetch());

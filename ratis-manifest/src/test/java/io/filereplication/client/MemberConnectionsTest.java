@@ -62,8 +62,6 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 
 @Timeout(value = 2, unit = TimeUnit.MINUTES)
 @Tag("slow")
@@ -83,6 +81,7 @@ class MemberConnectionsTest {
     private final CompletableFuture<Message> lateReply = new CompletableFuture<>();
     private final AtomicInteger streams = new AtomicInteger();
     private final AtomicInteger acceptedConnections = new AtomicInteger();
+    private volatile boolean isStarting;
     private volatile long nanos;
     private RaftPeer addressee = peer;
 
@@ -274,22 +273,20 @@ class MemberConnectionsTest {
         }
     }
 
-    @ParameterizedTest
-    @CsvSource({"1, 3", "20, 40", "500, 120"})
-    void aSilentConnectionStaysWhileTheServerStartsItsGroups(int groups, int replacedSecond) throws Exception {
+    @Test
+    void aSilentConnectionStaysWhileTheServerStartsItsGroups() throws Exception {
         ServerSocket silent = listen();
         MemberConnections connections = connections(1);
-        for (int i = 0; i < groups; i++) {
-            connections.onGroupStart();
-        }
+        isStarting = true;
         silent.setSoTimeout(50);
         awaitNewConnection(silent, 0, connections);
 
-        timeOutAt(replacedSecond - 1, connections);
-        timeOutAt(replacedSecond - 1, connections);
+        timeOutAt(40, connections);
+        timeOutAt(40, connections);
         assertThatThrownBy(silent::accept).isInstanceOf(SocketTimeoutException.class);
 
-        awaitNewConnection(silent, replacedSecond, connections);
+        isStarting = false;
+        awaitNewConnection(silent, 40, connections);
     }
 
     @Test
@@ -392,7 +389,7 @@ class MemberConnectionsTest {
                 properties, TimeDuration.valueOf(timeoutMillis, TimeUnit.MILLISECONDS));
         ExecutorService workers = Executors.newCachedThreadPool();
         closer.add(workers::shutdownNow);
-        return closer.add(new MemberConnections(properties, new Parameters(), workers, () -> nanos));
+        return closer.add(new MemberConnections(properties, new Parameters(), workers, () -> nanos, () -> isStarting));
     }
 
     private CompletableFuture<RaftClientReply> send(MemberConnections connections, RaftGroupId group, String text) {
