@@ -336,6 +336,7 @@ final class GroupArrival {
         Set<RaftPeerId> founders = record.origin().founders();
         int agreeing = founders.contains(self) ? 1 : 0;
         List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
+        boolean isFounderSilent = undecided.stream().anyMatch(server -> founders.contains(server.getId()));
         for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
             Referral reply = each.getValue();
             if (backsAnotherLog(reply)) {
@@ -346,7 +347,9 @@ final class GroupArrival {
                     ? reply.runsApplication() && reply.hasLog()
                     : origin.returns()
                             && (reply.runsApplication() || origin.founders().equals(founders));
-            if (agrees && founders.contains(each.getKey().getId())) {
+            if (agrees && isFounderSilent && expectsAnotherHistory(reply)) {
+                undecided.add(each.getKey()); // The silent founder may have that log.
+            } else if (agrees && founders.contains(each.getKey().getId())) {
                 agreeing++;
             } else if (reply.record().trail().endsWith(founders)
                     && (!reply.runsApplication() || origin.isUnchecked())) {
@@ -363,18 +366,22 @@ final class GroupArrival {
     }
 
     /**
-     * Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. The history that a server
-     * without a log expects counts only if another server has that log, because a recovery may have replaced it.
+     * The history that a server without a log expects counts only if another server has that log, because a recovery
+     * may have replaced it.
      */
     private boolean backsAnotherLog(Referral reply) {
-        UUID own = stored == LocalGroup.Stored.LOG ? record.history() : null;
-        UUID other = reply.record().history();
-        return own != null
-                && other != null
-                && !own.equals(other)
+        UUID expected = reply.record().history();
+        return expectsAnotherHistory(reply)
                 && fellows.stream()
                         .filter(Referral::hasLog)
-                        .anyMatch(each -> other.equals(each.record().history()));
+                        .anyMatch(each -> Objects.equals(expected, each.record().history()));
+    }
+
+    /** Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. */
+    private boolean expectsAnotherHistory(Referral reply) {
+        UUID own = stored == LocalGroup.Stored.LOG ? record.history() : null;
+        UUID other = reply.record().history();
+        return own != null && other != null && !own.equals(other);
     }
 
     // Joining a file group that exists.

@@ -307,22 +307,29 @@ class InterruptedArrivalTest {
     @ParameterizedTest
     @CsvSource({"1, true", "3, false"})
     void aLastVoterWithoutALogConfirmsOnlyTheHistoryThatItExpects(int earlierVoters, boolean isUpgraded) {
-        beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
-        configure(n2);
-        remove(n3);
-        await(() -> n3.stored.state() == GroupRecord.State.LEFT);
-        await(n3.owner.delete(n3.new Group(false), false, () -> true)::isDone);
-        stalled.addAll(Set.of(n1.peer.getId(), n2.peer.getId()));
-        add(n1, voters());
-        add(n3, voters());
-        configure(n1, n2, n3);
-        cluster.time.pass(Duration.ofSeconds(10));
-        delete(n1, n2, n3);
+        deleteLaterGroupWhoseLogIsOnlyOnN2(earlierVoters, isUpgraded);
 
         stalled.add(n2.peer.getId());
         create(n1, n2, n3);
         cluster.time.pass(Duration.ofSeconds(10));
         stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, true", "3, false"})
+    void anEarlierLogDoesNotReturnWhileTheVoterWithTheExpectedLogIsDown(int earlierVoters, boolean isUpgraded) {
+        deleteLaterGroupWhoseLogIsOnlyOnN2(earlierVoters, isUpgraded);
+        stalled.clear();
+
+        n2.stop();
+        add(n1, voters(n1, n2, n3));
+        add(n3, voters(n1, n2, n3));
+        cluster.time.pass(Duration.ofSeconds(10));
+        restart(n2);
+        add(n2, voters(n1, n2, n3));
+        configure(n1, n2, n3);
 
         assertServesGroup(n1);
     }
@@ -606,6 +613,21 @@ class InterruptedArrivalTest {
         }
         createWithoutReachingN1();
         assertServesGroup(n2);
+    }
+
+    /** All three servers are its last voters. n1 still has an earlier log, and n3 expects the history of n2. */
+    private void deleteLaterGroupWhoseLogIsOnlyOnN2(int earlierVoters, boolean isUpgraded) {
+        beginLaterGroupWithoutN1(earlierVoters, isUpgraded);
+        configure(n2);
+        remove(n3);
+        await(() -> n3.stored.state() == GroupRecord.State.LEFT);
+        await(n3.owner.delete(n3.new Group(false), false, () -> true)::isDone);
+        stalled.addAll(Set.of(n1.peer.getId(), n2.peer.getId()));
+        add(n1, voters());
+        add(n3, voters());
+        configure(n1, n2, n3);
+        cluster.time.pass(Duration.ofSeconds(10));
+        delete(n1, n2, n3);
     }
 
     private void createWithoutReachingN1() {
