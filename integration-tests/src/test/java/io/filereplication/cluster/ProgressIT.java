@@ -225,10 +225,16 @@ class ProgressIT {
         assertThat(status(leader).term()).isEqualTo(term);
     }
 
-    @Test
-    void anEntryThatTakesLongerThanTheRequestTimeoutTravelsOnce() throws Exception {
-        RaftServerConfigKeys.Rpc.setTimeoutMin(cluster.properties, TimeDuration.valueOf(6, TimeUnit.SECONDS));
-        RaftServerConfigKeys.Rpc.setTimeoutMax(cluster.properties, TimeDuration.valueOf(7, TimeUnit.SECONDS));
+    /** Starts the members with n1 as their leader, and returns a proxy in front of the Raft port of n3. */
+    private FaultyProxy startWithLinkToN3(int electionSeconds) throws Exception {
+        RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(
+                cluster.properties, TimeDuration.valueOf(6, TimeUnit.SECONDS));
+        RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(
+                cluster.properties, TimeDuration.valueOf(7, TimeUnit.SECONDS));
+        RaftServerConfigKeys.Rpc.setTimeoutMin(
+                cluster.properties, TimeDuration.valueOf(electionSeconds, TimeUnit.SECONDS));
+        RaftServerConfigKeys.Rpc.setTimeoutMax(
+                cluster.properties, TimeDuration.valueOf(electionSeconds + 1, TimeUnit.SECONDS));
         FaultyProxy link = closer.add(new FaultyProxy(cluster.peer(3).getAddress(), true));
         start(peer -> RaftPeer.newBuilder(peer)
                 .setAddress(peer.equals(cluster.peer(3)) ? link.address() : peer.getAddress())
@@ -239,6 +245,13 @@ class ProgressIT {
         // The fix needs a second to reach a new leader.
         long ledNanos = System.nanoTime();
         cluster.await("n1 has led for 3 s", () -> System.nanoTime() - ledNanos > TimeUnit.SECONDS.toNanos(3));
+        return link;
+    }
+
+    @Test
+    void anEntryThatTakesLongerThanTheRequestTimeoutTravelsOnce() throws Exception {
+        FaultyProxy link = startWithLinkToN3(6);
+        Member leader = cluster.member(1);
 
         // The entry takes 8 s. A copy would arrive before the later entry.
         link.limitRequests(50_000);
@@ -250,6 +263,20 @@ class ProgressIT {
         cluster.await("n3 has the later entry", () -> cluster.member(3).logEnd(cluster.id()) >= later);
 
         assertThat(link.heardFromClients().length).isBetween(400_000, 700_000);
+    }
+
+    @Test
+    void anEntryThatFoundTheStreamFullDoesNotWaitForThreeElectionTimeouts() throws Exception {
+        FaultyProxy link = startWithLinkToN3((int) TestCluster.TIMEOUT.toSeconds() / 3);
+        Member leader = cluster.member(1);
+
+        // The first entry takes 14 s, and exceeds gRPC's window. No entry follows the second one.
+        link.limitRequests(250_000);
+        commitLargeEntry(leader, 3_500).get(TestCluster.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        commitLargeEntry(leader, 1).get(TestCluster.TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+
+        long end = leader.logEnd(cluster.id());
+        cluster.await("n3 has both entries", () -> cluster.member(3).logEnd(cluster.id()) >= end);
     }
 
     @Test

@@ -6,6 +6,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.apache.ratis.grpc.server.GrpcLogAppender;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.thirdparty.io.grpc.stub.CallStreamObserver;
 import org.apache.ratis.util.TimeDuration;
 import org.jspecify.annotations.Nullable;
@@ -20,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Ratis also sends an entry again if it is not confirmed within the request timeout of 3 s, and the copies delay the
  * next entries on a slow link. The fix waits for at least three election timeouts, which the operator has fitted to the
- * network.
+ * network. A dropped request keeps the configured timeout, because on an idle link, only that timeout reveals the gap.
  */
 public final class BlockedAppenderFix {
     private static final int ELECTION_TIMEOUTS_PER_REQUEST = 3;
@@ -30,40 +31,53 @@ public final class BlockedAppenderFix {
     /** Call this about once a second, because Ratis opens a new stream after each error. Never blocks. */
     public static void apply(RaftServer.Division division) {
         Duration maxWait = Duration.ofMillis(division.properties().minRpcTimeoutMs() / 4);
-        TimeDuration requestTimeout = division.properties().minRpcTimeout().multiply(ELECTION_TIMEOUTS_PER_REQUEST);
         PrivateAccess.APPEND_STREAM.use(division, ratis -> {
             Object leader = ((Optional<?>) ratis.call(ratis.call(division, "role"), "getLeaderState")).orElse(null);
             if (leader == null) {
                 return;
             }
             for (Object appender : ((Stream<?>) ratis.call(leader, "getLogAppenders")).toList()) {
-                if (!(appender instanceof GrpcLogAppender)) {
+                if (!(appender instanceof GrpcLogAppender grpcAppender)) {
                     continue;
                 }
-                if (requestTimeout.compareTo((TimeDuration) ratis.call(appender, "requestTimeoutDuration")) > 0) {
-                    ratis.set(appender, "requestTimeoutDuration", requestTimeout);
-                }
                 Object streams = ratis.call(appender, "appendLogRequestObserver");
+                Object entries = streams == null ? null : ratis.call(streams, "appendLog");
+                if (entries instanceof DroppingStream) {
+                    continue;
+                }
+                setRequestTimeout(grpcAppender, false);
                 if (streams != null
                         && ratis.call(streams, "heartbeat") != null
-                        && ratis.call(streams, "appendLog") instanceof CallStreamObserver<?> entries
-                        && !(entries instanceof DroppingStream)) {
-                    ratis.set(streams, "appendLog", new DroppingStream<>(entries, maxWait));
+                        && entries instanceof CallStreamObserver<?> stream) {
+                    ratis.set(streams, "appendLog", new DroppingStream<>(stream, maxWait, grpcAppender));
                 }
             }
         });
+    }
+
+    /** The appender reads the timeout of a request directly after it has passed the request to its stream. */
+    private static void setRequestTimeout(GrpcLogAppender appender, boolean isDropping) {
+        RaftServer.Division division = appender.getServer();
+        TimeDuration configured =
+                RaftServerConfigKeys.Rpc.requestTimeout(division.getRaftServer().getProperties());
+        TimeDuration extended = division.properties().minRpcTimeout().multiply(ELECTION_TIMEOUTS_PER_REQUEST);
+        TimeDuration timeout = isDropping ? configured : TimeDuration.max(configured, extended);
+        PrivateAccess.APPEND_STREAM.use(division, ratis -> ratis.set(appender, "requestTimeoutDuration", timeout));
     }
 
     /** Only the appender's thread uses it, and polls {@link #isReady} before each request. */
     private static final class DroppingStream<T> extends CallStreamObserver<T> {
         private final CallStreamObserver<T> stream;
         private final Duration maxWait;
+        private final GrpcLogAppender appender;
+        private boolean wasDropping;
         /** Null while the stream has room. */
         private @Nullable Deadline wait;
 
-        DroppingStream(CallStreamObserver<T> stream, Duration maxWait) {
+        DroppingStream(CallStreamObserver<T> stream, Duration maxWait, GrpcLogAppender appender) {
             this.stream = stream;
             this.maxWait = maxWait;
+            this.appender = appender;
         }
 
         @Override
@@ -80,7 +94,12 @@ public final class BlockedAppenderFix {
 
         @Override
         public void onNext(T request) {
-            if (wait == null) {
+            boolean isDropping = wait != null;
+            if (isDropping != wasDropping) {
+                wasDropping = isDropping;
+                setRequestTimeout(appender, isDropping);
+            }
+            if (!isDropping) {
                 stream.onNext(request);
             }
         }
