@@ -120,7 +120,15 @@ record Facts(
 
     /** The replies of the present and former members of the application's group, without those of earlier groups. */
     Survey fellows() {
-        Survey all = Objects.requireNonNull(survey);
+        return fellowsIn(Objects.requireNonNull(survey));
+    }
+
+    /** Like {@link #fellows}, without {@code strangers} and the servers to which only their referrals lead. */
+    Survey fellowsWithout(Set<RaftPeerId> strangers) {
+        return fellowsIn(Objects.requireNonNull(survey).matching(server -> !strangers.contains(server)));
+    }
+
+    private Survey fellowsIn(Survey all) {
         Set<RaftPeerId> first = new HashSet<>(Trail.ids(fromLog()));
         first.addAll(Trail.ids(ownMembers().all()));
         if (first.isEmpty()) {

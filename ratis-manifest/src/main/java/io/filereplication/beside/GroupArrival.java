@@ -161,12 +161,25 @@ final class GroupArrival {
                 || founderAmong(members.voters()).isPresent()) {
             return Optional.empty();
         }
-        List<Referral> former = fellows.replies().entrySet().stream()
+        List<Referral> former = facts.fellowsWithout(unreachedFounders()).replies().entrySet().stream()
                 .filter(reply -> !members.all().contains(reply.getKey()) && refersBack(reply.getKey()))
                 .map(Map.Entry::getValue)
                 .toList();
         boolean expectsNone = !record.ownsFiles() || record.history() == null;
         return historyAt(reply -> former.contains(reply) && (expectsNone || reply.hasLog()));
+    }
+
+    /** The first voters whose records are about another log. Only after a return can such a log be of this group. */
+    private Set<RaftPeerId> unreachedFounders() {
+        Set<RaftPeerId> founders = firstVoters().isEmpty() ? record.origin().founders() : Trail.ids(firstVoters());
+        boolean hasReturned = Stream.concat(Stream.of(record), fellows.stream().map(Referral::record))
+                .map(GroupRecord::origin)
+                .anyMatch(origin -> origin.returns() && origin.founders().equals(founders));
+        if (hasReturned || !canStartWithoutOne(founders)) {
+            return Set.of();
+        }
+        return Trail.ids(fellows.only(founders)
+                .servers(reply -> record.trail().contradicts(reply.record().trail())));
     }
 
     /** A former member may have had a later group with this id since. */
@@ -228,7 +241,8 @@ final class GroupArrival {
         Set<RaftPeerId> living = Trail.ids(confirmed.all());
         if (!members.all().isEmpty()
                 || living.contains(self)
-                || fellows.only(living).stream().anyMatch(facts::isForeign)) {
+                || fellows.only(living).stream()
+                        .anyMatch(reply -> facts.isForeign(reply) || mayHaveMissedThisFounder(reply))) {
             return false;
         }
         // As in historyAtFormerMembers, other former members count only if no founder is left.
@@ -237,6 +251,27 @@ final class GroupArrival {
                 .only(Trail.ids(witnesses.servers(Referral::hasCheckedRecord)))
                 .reachedFrom(living, living)
                 .contains(self);
+    }
+
+    /**
+     * A founder knows all first voters, including one that the group has never reached. Two groups often begin with the
+     * same voters, so only a later change shows that this server has taken part.
+     */
+    private boolean mayHaveMissedThisFounder(Referral member) {
+        GroupRecord.Origin origin = member.record().origin();
+        Trail own = record.trail();
+        boolean hasTakenPart =
+                own.changes().size() > 1 && own.isContinuedBy(member.record().trail());
+        return record.history() != null
+                && member.hasCheckedRecord()
+                && !origin.returns()
+                && origin.founders().contains(self)
+                && canStartWithoutOne(origin.founders())
+                && !hasTakenPart;
+    }
+
+    private static boolean canStartWithoutOne(Set<RaftPeerId> founders) {
+        return founders.size() >= 3;
     }
 
     /**

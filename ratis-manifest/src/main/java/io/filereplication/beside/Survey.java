@@ -62,9 +62,13 @@ record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
 
     /** The part of this survey that is about {@code servers}. */
     Survey only(Set<RaftPeerId> servers) {
+        return matching(servers::contains);
+    }
+
+    Survey matching(Predicate<RaftPeerId> wanted) {
         Survey part = new Survey(new LinkedHashMap<>(replies), new LinkedHashMap<>(silent));
-        part.replies.keySet().removeIf(server -> !servers.contains(server.getId()));
-        part.silent.keySet().removeIf(server -> !servers.contains(server.getId()));
+        part.replies.keySet().removeIf(server -> !wanted.test(server.getId()));
+        part.silent.keySet().removeIf(server -> !wanted.test(server.getId()));
         return part;
     }
 

@@ -109,6 +109,19 @@ record Trail(
         return new Trail(index, fewer, Set.of(), lastVoters, changes);
     }
 
+    /** Returns true if {@code later} has seen these changes too, as far as it remembers. */
+    boolean isContinuedBy(Trail later) {
+        return changes.entrySet().stream().allMatch(change -> {
+            Map.Entry<Long, Integer> seen = later.changes.floorEntry(change.getKey());
+            return seen == null ? !later.changes.isEmpty() : seen.getValue().equals(change.getValue());
+        });
+    }
+
+    /** Returns true if the changes of the two trails are from different logs. */
+    boolean contradicts(Trail other) {
+        return !isContinuedBy(other) && !other.isContinuedBy(this);
+    }
+
     /** Returns true if a group that begins with these voters is the deleted group on its last members. */
     boolean endsWith(Set<RaftPeerId> voters) {
         return !voters.isEmpty()

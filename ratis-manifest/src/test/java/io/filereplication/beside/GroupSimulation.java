@@ -32,6 +32,8 @@ final class GroupSimulation {
     private final boolean waitsAtClose;
     /** True if the program often tries to undo a move, and gives up while the former member replays the log. */
     private final boolean abortsReplays;
+    /** True if a new group often removes one of its three first voters, which the program has not reached. */
+    private final boolean missesFounders;
     /** The last members of the group, while it is deleted. */
     private GroupMembers last = NOBODY;
     /** The last voters of each earlier group whose files may still exist. */
@@ -40,6 +42,7 @@ final class GroupSimulation {
     private final List<CompletableFuture<?>> deletions = new ArrayList<>();
 
     private boolean hasSnapshot;
+    private boolean hasMissedFounder;
 
     /** Ends a run. */
     static final class Violation extends AssertionError {
@@ -57,6 +60,7 @@ final class GroupSimulation {
         this.cluster = new FakeCluster(random, rules);
         this.waitsAtClose = waitsAtClose;
         this.abortsReplays = seed % 5 == 3;
+        this.missesFounders = seed % 10 == 4;
         cluster.servers.get(0).isEarlierRelease = seed % 10 == 0;
     }
 
@@ -156,25 +160,28 @@ final class GroupSimulation {
         cluster.allowed = new HashSet<>();
         cluster.hasLostFiles = false;
         hasSnapshot = false;
-        addTo(members);
+        hasMissedFounder = missesFounders && members.voters().size() == 3 && random.nextInt(4) > 0;
+        addTo(
+                members,
+                hasMissedFounder ? members.without(oneOf(members.voters()).getId()) : members);
     }
 
     private void addAgain() {
         await("the calls of deleteFiles end", () -> deletions.stream().allMatch(CompletableFuture::isDone));
         if (!cluster.hasLostFiles && last.all().stream().noneMatch(member -> cluster.server(member).isLost)) {
             cluster.trace("program", "adds the group again on " + last);
-            addTo(last);
+            addTo(last, last);
         }
     }
 
-    private void addTo(GroupMembers members) {
-        cluster.layout = members;
+    private void addTo(GroupMembers members, GroupMembers reached) {
+        cluster.layout = reached;
         cluster.isDeleted = false;
-        for (RaftPeer member : members.all()) {
+        for (RaftPeer member : reached.all()) {
             add(cluster.server(member), members);
             cluster.time.pass(Duration.ofMillis(random.nextInt(4) == 0 ? random.nextInt(2_000) : 0));
         }
-        configure(members);
+        configure(reached);
     }
 
     private void join(FakeServer server, boolean asListener) {
@@ -193,6 +200,7 @@ final class GroupSimulation {
     }
 
     private void leave(FakeServer server) {
+        awaitFilesAfterMissedFounder();
         cluster.trace("program", "removes " + server);
         GroupMembers next = cluster.layout.without(server.peer.getId());
         await("Rule 1: the remaining voters know each other", () -> canElectLeader(next.voters()));
@@ -233,6 +241,7 @@ final class GroupSimulation {
     }
 
     private void delete(boolean keepsDirectories) {
+        awaitFilesAfterMissedFounder();
         cluster.trace("program", "deletes the group" + (keepsDirectories ? ", but not its directories" : ""));
         last = cluster.layout;
         cluster.layout = NOBODY;
@@ -387,6 +396,13 @@ final class GroupSimulation {
             var unused = random.nextInt(3) == 0 && cluster.put(cluster.server(oneOf(next.all())));
             return false;
         });
+    }
+
+    /** Until then, a move or a return can adopt the earlier files of that founder, as edge-cases.md says. */
+    private void awaitFilesAfterMissedFounder() {
+        if (hasMissedFounder && cluster.acknowledged.isEmpty()) {
+            awaitPut();
+        }
     }
 
     private void awaitPut() {

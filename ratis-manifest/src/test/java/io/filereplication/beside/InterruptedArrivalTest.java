@@ -334,6 +334,37 @@ class InterruptedArrivalTest {
         assertServesGroup(n1);
     }
 
+    @ParameterizedTest
+    @CsvSource({"2, false", "2, true", "3, false"})
+    void aFounderThatWasNeverReachedIsNoFormerMemberOfAGroupThatHasNoFilesYet(int earlierVoters, boolean isUpgraded) {
+        leaveEarlierFilesOnN1(earlierVoters, isUpgraded);
+        stalled.add(n3.peer.getId());
+        createWithoutReachingN1();
+        cluster.time.pass(Duration.ofSeconds(10));
+
+        add(n1, voters());
+        cluster.time.pass(Duration.ofSeconds(10));
+        configure(n1, n2, n3);
+        stalled.clear();
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void aGroupThatMovesBeforeItHasFilesDoesNotAdoptThoseOfAFounderThatItNeverReached() {
+        leaveEarlierFilesOnN1(2, false);
+        stalled.addAll(Set.of(n2.peer.getId(), n3.peer.getId()));
+        createWithoutReachingN1();
+        configure(n2);
+        remove(n3);
+        stalled.clear();
+        cluster.time.pass(Duration.ofSeconds(10));
+
+        assertThat(n2.stored.history()).isNotEqualTo(n1.stored.history());
+        n2.owner.allowBootstrap(FakeCluster.ID);
+        assertServesGroup(n2);
+    }
+
     @Test
     void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
         create(n1, n2, n3);
@@ -602,6 +633,12 @@ class InterruptedArrivalTest {
 
     /** Only n1 keeps the files of a deleted group. A later group lists n1, and removes it without ever reaching it. */
     private void beginLaterGroupWithoutN1(int earlierVoters, boolean isUpgraded) {
+        leaveEarlierFilesOnN1(earlierVoters, isUpgraded);
+        createWithoutReachingN1();
+        assertServesGroup(n2);
+    }
+
+    private void leaveEarlierFilesOnN1(int earlierVoters, boolean isUpgraded) {
         FakeServer[] earlier = cluster.servers.subList(0, earlierVoters).toArray(FakeServer[]::new);
         create(earlier);
         assertServesGroup(n1);
@@ -611,8 +648,6 @@ class InterruptedArrivalTest {
         if (isUpgraded) {
             upgrade(n1);
         }
-        createWithoutReachingN1();
-        assertServesGroup(n2);
     }
 
     /** All three servers are its last voters. n1 still has an earlier log, and n3 expects the history of n2. */
