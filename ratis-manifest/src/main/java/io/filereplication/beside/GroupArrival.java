@@ -131,9 +131,21 @@ final class GroupArrival {
                 .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));
         return expected.filter(this::hasLogAtFellow)
                 .or(this::historyAtFormerMembers)
-                .or(() -> expected)
+                .or(() -> expected.filter(found -> found.equals(record.history()) || !awaitsSilentFounder()))
                 .filter(found -> !record.ownsFiles() || !found.equals(record.history()))
                 .map(this::confirm);
+    }
+
+    /**
+     * Returns true if the log here may return, and a founder does not reply. Only that founder can show if a different
+     * history that a member expects still has a log.
+     */
+    private boolean awaitsSilentFounder() {
+        GroupRecord.Origin origin = record.origin();
+        return origin.isUnchecked()
+                && origin.returns()
+                && stored == LocalGroup.Stored.LOG
+                && !fellows.only(origin.founders()).silent().isEmpty();
     }
 
     /** A server that has not checked its record yet is no witness of a history, but it keeps the log. */
@@ -178,8 +190,11 @@ final class GroupArrival {
         if (hasReturned || !canStartWithoutOne(founders)) {
             return Set.of();
         }
+        // An aborted addition erases the return from an origin, so the last voters count as a sign of it too.
+        Predicate<Trail> isOfAnotherGroup =
+                other -> !founders.equals(other.lastVoters()) && record.trail().contradicts(other);
         return Trail.ids(fellows.only(founders)
-                .servers(reply -> record.trail().contradicts(reply.record().trail())));
+                .servers(reply -> isOfAnotherGroup.test(reply.record().trail())));
     }
 
     /** A former member may have had a later group with this id since. */
@@ -371,7 +386,6 @@ final class GroupArrival {
         Set<RaftPeerId> founders = record.origin().founders();
         int agreeing = founders.contains(self) ? 1 : 0;
         List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
-        boolean isFounderSilent = undecided.stream().anyMatch(server -> founders.contains(server.getId()));
         for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
             Referral reply = each.getValue();
             if (backsAnotherLog(reply)) {
@@ -382,8 +396,8 @@ final class GroupArrival {
                     ? reply.runsApplication() && reply.hasLog()
                     : origin.returns()
                             && (reply.runsApplication() || origin.founders().equals(founders));
-            if (agrees && isFounderSilent && expectsAnotherHistory(reply)) {
-                undecided.add(each.getKey()); // The silent founder may have that log.
+            if (agrees && expectsAnotherHistory(reply) && awaitsSilentFounder()) {
+                undecided.add(each.getKey());
             } else if (agrees && founders.contains(each.getKey().getId())) {
                 agreeing++;
             } else if (reply.record().trail().endsWith(founders)

@@ -366,6 +366,62 @@ class InterruptedArrivalTest {
     }
 
     @Test
+    void aRecoveredLogWaitsForAVoterThatIsDownAndThenReturns() {
+        create(n1);
+        assertServesGroup(n1);
+        stalled.add(n1.peer.getId());
+        add(n2, voters());
+        add(n3, voters());
+        configure(n1, n2, n3);
+        cluster.time.pass(Duration.ofSeconds(10));
+        delete(n1, n2, n3);
+        UUID beforeRecovery = new UUID(7, 7);
+        for (FakeServer server : List.of(n2, n3)) {
+            server.stop();
+            server.stored = server.stored.withHistory(beforeRecovery);
+        }
+
+        restart(n3);
+        add(n1, voters(n1, n2, n3));
+        add(n3, voters(n1, n2, n3));
+        cluster.time.pass(Duration.ofSeconds(10));
+        restart(n2);
+        add(n2, voters(n1, n2, n3));
+        configure(n1, n2, n3);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void aReturnTakesTheOnlyCopyFromAVoterThatItNeverReachedDespiteAbortedAdditions() {
+        FakeServer n4 = cluster.servers.get(3);
+        create(n1);
+        assertServesGroup(n1);
+        stalled.add(n1.peer.getId());
+        for (FakeServer server : List.of(n2, n3)) {
+            server.isCutOff = true;
+            add(server, voters());
+        }
+        configure(n1, n2, n3);
+        cluster.time.pass(Duration.ofSeconds(3));
+        Stream.of(n1, n2, n3).forEach(this::remove);
+        n1.stop();
+        resume(n2, n3);
+
+        createWithoutReachingN1();
+        cluster.time.pass(Duration.ofSeconds(5));
+        add(n4, voters());
+        stalled.add(n4.peer.getId());
+        configure(n4);
+        Stream.of(n2, n3).forEach(this::remove);
+        Stream.of(n2, n3).forEach(this::abortAdditionAndKeepDirectory);
+        n1.start();
+        stalled.clear();
+
+        assertServesGroup(n4);
+    }
+
+    @Test
     void aFounderThatWasKilledAtTheFirstEntryJoinsWithoutTheFilesOfAnEarlierGroup() {
         create(n1, n2, n3);
         assertServesGroup(n1);
