@@ -324,12 +324,7 @@ class InterruptedArrivalTest {
         stalled.clear();
 
         n2.stop();
-        add(n1, voters(n1, n2, n3));
-        add(n3, voters(n1, n2, n3));
-        cluster.time.pass(Duration.ofSeconds(10));
-        restart(n2);
-        add(n2, voters(n1, n2, n3));
-        configure(n1, n2, n3);
+        createAndStartN2Late();
 
         assertServesGroup(n1);
     }
@@ -382,12 +377,7 @@ class InterruptedArrivalTest {
         }
 
         restart(n3);
-        add(n1, voters(n1, n2, n3));
-        add(n3, voters(n1, n2, n3));
-        cluster.time.pass(Duration.ofSeconds(10));
-        restart(n2);
-        add(n2, voters(n1, n2, n3));
-        configure(n1, n2, n3);
+        createAndStartN2Late();
 
         assertServesGroup(n1);
     }
@@ -719,6 +709,15 @@ class InterruptedArrivalTest {
         configure(n1, n2, n3);
         cluster.time.pass(Duration.ofSeconds(10));
         delete(n1, n2, n3);
+    }
+
+    private void createAndStartN2Late() {
+        add(n1, voters(n1, n2, n3));
+        add(n3, voters(n1, n2, n3));
+        cluster.time.pass(Duration.ofSeconds(10));
+        restart(n2);
+        add(n2, voters(n1, n2, n3));
+        configure(n1, n2, n3);
     }
 
     private void createWithoutReachingN1() {

@@ -44,7 +44,7 @@ class StartPeriodTest {
     }
 
     @Test
-    void groupsOfARunningServerDoNotStartThePeriodAgain() {
+    void groupsThatAreAddedAfterTwoMinutesDoNotStartThePeriodAgain() {
         second = 120;
         period.remove(add(500).get(0));
 
