@@ -5,12 +5,14 @@ import io.filereplication.membership.GroupMembers;
 import io.filereplication.workaround.ConfigurationHistory;
 import io.filereplication.workaround.InitialPeers;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -55,11 +57,9 @@ public record ApplicationLog(
         }
 
         private static String sortedIds(List<RaftPeer> peers) {
-            return peers.stream()
-                    .map(peer -> peer.getId().toString())
-                    .distinct()
-                    .sorted()
-                    .collect(Collectors.joining(","));
+            Set<String> ids = new TreeSet<>();
+            peers.forEach(peer -> ids.add(peer.getId().toString()));
+            return String.join(",", ids);
         }
     }
 
@@ -134,6 +134,41 @@ public record ApplicationLog(
         return fellows;
     }
 
+    /** The sets of {@link Witnesses} since {@code index}. Ratis adds a server only after it has got the log. */
+    Set<Set<RaftPeerId>> witnessesSince(long index) {
+        if (configurations.isEmpty()) {
+            return Set.of(Trail.ids(initial.voters()));
+        }
+        Set<Set<RaftPeerId>> sets = new HashSet<>();
+        Configuration before = configurations.get(0);
+        for (Configuration each : configurations) {
+            if (each.index() >= index) {
+                sets.add(Trail.ids(each.voters()));
+                for (RaftPeer server : each.servers()) {
+                    if (!before.servers().contains(server)) {
+                        sets.add(Set.of(server.getId()));
+                    }
+                }
+            }
+            before = each;
+        }
+        return sets;
+    }
+
+    /** The removals of voters after the configuration at {@code index}. */
+    Set<Trail.Removal> removalsSince(long index) {
+        Set<Trail.Removal> removals = new HashSet<>();
+        for (int i = configurations.size() - 1; i > 0 && configurations.get(i).index() > index; i--) {
+            Configuration each = configurations.get(i);
+            for (RaftPeer voter : configurations.get(i - 1).voters()) {
+                if (!each.voters().contains(voter)) {
+                    removals.add(new Trail.Removal(voter.getId(), each.index(), each.fingerprint()));
+                }
+            }
+        }
+        return removals;
+    }
+
     /** Returns true if {@code self} has been a member since the group began. */
     boolean hasAlwaysHad(RaftPeerId self) {
         return !firstVoters().isEmpty() && configurations.stream().allMatch(each -> each.has(self));
@@ -151,8 +186,9 @@ public record ApplicationLog(
     private NavigableMap<Long, Integer> changes() {
         NavigableMap<Long, Integer> changes = new TreeMap<>();
         for (Configuration each : configurations) {
-            if (changes.isEmpty() || changes.lastEntry().getValue() != each.fingerprint()) {
-                changes.put(each.index(), each.fingerprint());
+            int fingerprint = each.fingerprint();
+            if (changes.isEmpty() || changes.lastEntry().getValue() != fingerprint) {
+                changes.put(each.index(), fingerprint);
             }
         }
         return changes;
@@ -210,6 +246,17 @@ public record ApplicationLog(
     /** Returns true if this log adds {@code self} again, and does not contradict the {@code earlier} changes. */
     boolean mayContinue(NavigableMap<Long, Integer> earlier, RaftPeerId self) {
         return hasAddedAgain(self) && match(earlier) != Match.DIFFERENT;
+    }
+
+    /** This log without the last addition of {@code self}, and without the configurations after that. */
+    ApplicationLog beforeAdditionOf(RaftPeerId self) {
+        int end = configurations.size() - 1;
+        while (end > 0
+                && (configurations.get(end - 1).has(self)
+                        || !configurations.get(end).has(self))) {
+            end--;
+        }
+        return new ApplicationLog(isNew, initial, configurations.subList(0, Math.max(end, 0)), false);
     }
 
     /** Returns true if the {@code other} changes match this log, and go beyond both its first entry and {@code own}. */

@@ -2,7 +2,6 @@ package io.filereplication.beside;
 
 import io.filereplication.membership.GroupMembers;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -61,6 +60,11 @@ record Facts(
         return Objects.requireNonNullElse(local.application(), Replica.STARTING).members();
     }
 
+    /** Like {@link #ownMembers}, but a server that has none takes those that a leader confirms. */
+    GroupMembers livingMembers() {
+        return ownMembers().all().isEmpty() ? confirmedApplication().orElseGet(this::ownMembers) : ownMembers();
+    }
+
     /** Returns true if the other server's group with this id is known to be a different one. */
     boolean isForeign(Referral reply) {
         return reply.isOfAnotherGroup(record.history());
@@ -109,37 +113,12 @@ record Facts(
     }
 
     /** Before the file group starts here, any server that the application's group has had may have the files. */
-    private List<RaftPeer> fromLog() {
+    List<RaftPeer> fromLog() {
         ApplicationLog log = local.log();
         if (log == null || local.application() == null || hasLogOfGroup()) {
             return List.of();
         }
         return Stream.concat(log.fellowsOf(self, -1).stream(), log.firstVoters().stream())
                 .toList();
-    }
-
-    /** The replies of the present and former members of the application's group, without those of earlier groups. */
-    Survey fellows() {
-        return fellowsIn(Objects.requireNonNull(survey));
-    }
-
-    /** Like {@link #fellows}, without {@code strangers} and the servers to which only their referrals lead. */
-    Survey fellowsWithout(Set<RaftPeerId> strangers) {
-        return fellowsIn(Objects.requireNonNull(survey).matching(server -> !strangers.contains(server)));
-    }
-
-    private Survey fellowsIn(Survey all) {
-        Set<RaftPeerId> first = new HashSet<>(Trail.ids(fromLog()));
-        first.addAll(Trail.ids(ownMembers().all()));
-        if (first.isEmpty()) {
-            confirmedApplication().ifPresent(members -> first.addAll(Trail.ids(members.all())));
-        }
-        if (!record.origin().isUnchecked()) {
-            first.addAll(record.trail().current());
-        } else if (record.origin().returns()) {
-            first.addAll(record.origin().founders());
-        }
-        return all.around(
-                first, record.ownsFiles() ? Set.of() : Trail.ids(ownMembers().all()));
     }
 }

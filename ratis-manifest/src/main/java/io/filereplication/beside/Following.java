@@ -177,7 +177,7 @@ public final class Following {
         }
         Optional<GroupMembers> members = currentFiles(facts);
         boolean knowsHistory = facts.record().ownsFiles();
-        Survey fellows = facts.fellows();
+        Survey fellows = Fellows.of(facts).survey();
         List<RaftPeer> left = fellows.servers(reply -> reply.record().state() == GroupRecord.State.LEFT);
         return fellows
                 .servers(reply -> reply.hasTrace()

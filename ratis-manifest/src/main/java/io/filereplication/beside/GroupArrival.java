@@ -47,6 +47,7 @@ final class GroupArrival {
     private final GroupRecord record;
     private final LocalGroup.Stored stored;
     private final GroupMembers members;
+    private final Fellows group;
     private final Survey fellows;
 
     private GroupArrival(Facts facts) {
@@ -55,7 +56,8 @@ final class GroupArrival {
         this.record = facts.record();
         this.stored = facts.local().stored();
         this.members = facts.ownMembers();
-        this.fellows = facts.fellows();
+        this.group = Fellows.of(facts);
+        this.fellows = group.survey();
     }
 
     /** The step of a server that has opened the parts, but lacks the file group. */
@@ -129,10 +131,14 @@ final class GroupArrival {
         // A member without a log only expects a history, which a recovery on a former member may have replaced.
         Optional<UUID> expected = historyAt(Referral::runsApplication)
                 .or(() -> Optional.ofNullable(record.history()).filter(own -> record.ownsFiles()));
-        return expected.filter(this::hasLogAtFellow)
+        Optional<UUID> known = expected.filter(this::hasLogAtFellow)
                 .or(this::historyAtFormerMembers)
-                .or(() -> expected.filter(found -> found.equals(record.history()) || !awaitsSilentFounder()))
-                .filter(found -> !record.ownsFiles() || !found.equals(record.history()))
+                .or(() -> expected.filter(found -> found.equals(record.history()) || !awaitsSilentFounder()));
+        GroupRecord restored = group.restore(self, record);
+        if (!restored.equals(record) && (known.isEmpty() || record.history() == null)) {
+            return Optional.of(new Step.Store(restored));
+        }
+        return known.filter(found -> !record.ownsFiles() || !found.equals(record.history()))
                 .map(this::confirm);
     }
 
@@ -173,28 +179,21 @@ final class GroupArrival {
                 || founderAmong(members.voters()).isPresent()) {
             return Optional.empty();
         }
-        List<Referral> former = facts.fellowsWithout(unreachedFounders()).replies().entrySet().stream()
+        List<Referral> former = fellows.replies().entrySet().stream()
                 .filter(reply -> !members.all().contains(reply.getKey()) && refersBack(reply.getKey()))
                 .map(Map.Entry::getValue)
                 .toList();
         boolean expectsNone = !record.ownsFiles() || record.history() == null;
-        return historyAt(reply -> former.contains(reply) && (expectsNone || reply.hasLog()));
+        return historyAt(reply -> former.contains(reply)
+                && (expectsNone || reply.hasLog())
+                && group.testify(each -> Objects.equals(each.history(), reply.history())));
     }
 
-    /** The first voters whose records are about another log. Only after a return can such a log be of this group. */
-    private Set<RaftPeerId> unreachedFounders() {
-        Set<RaftPeerId> founders = firstVoters().isEmpty() ? record.origin().founders() : Trail.ids(firstVoters());
-        boolean hasReturned = Stream.concat(Stream.of(record), fellows.stream().map(Referral::record))
-                .map(GroupRecord::origin)
-                .anyMatch(origin -> origin.returns() && origin.founders().equals(founders));
-        if (hasReturned || !canStartWithoutOne(founders)) {
-            return Set.of();
-        }
-        // An aborted addition erases the return from an origin, so the last voters count as a sign of it too.
-        Predicate<Trail> isOfAnotherGroup =
-                other -> !founders.equals(other.lastVoters()) && record.trail().contradicts(other);
-        return Trail.ids(fellows.only(founders)
-                .servers(reply -> isOfAnotherGroup.test(reply.record().trail())));
+    private Set<RaftPeerId> holdersOfOwnHistory() {
+        UUID own = record.history();
+        Set<RaftPeerId> holders = new HashSet<>(Set.of(self));
+        holders.addAll(Trail.ids(fellows.servers(reply -> own != null && own.equals(reply.history()))));
+        return holders;
     }
 
     /** A former member may have had a later group with this id since. */
@@ -256,37 +255,18 @@ final class GroupArrival {
         Set<RaftPeerId> living = Trail.ids(confirmed.all());
         if (!members.all().isEmpty()
                 || living.contains(self)
-                || fellows.only(living).stream()
-                        .anyMatch(reply -> facts.isForeign(reply) || mayHaveMissedThisFounder(reply))) {
+                || fellows.only(living).stream().anyMatch(facts::isForeign)) {
             return false;
         }
         // As in historyAtFormerMembers, other former members count only if no founder is left.
         Survey witnesses = founderAmong(confirmed.voters()).isPresent() ? fellows.only(living) : fellows;
-        return witnesses
-                .only(Trail.ids(witnesses.servers(Referral::hasCheckedRecord)))
-                .reachedFrom(living, living)
-                .contains(self);
-    }
-
-    /**
-     * A founder knows all first voters, including one that the group has never reached. Two groups often begin with the
-     * same voters, so only a later change shows that this server has taken part.
-     */
-    private boolean mayHaveMissedThisFounder(Referral member) {
-        GroupRecord.Origin origin = member.record().origin();
-        Trail own = record.trail();
-        boolean hasTakenPart =
-                own.changes().size() > 1 && own.isContinuedBy(member.record().trail());
-        return record.history() != null
-                && member.hasCheckedRecord()
-                && !origin.returns()
-                && origin.founders().contains(self)
-                && canStartWithoutOne(origin.founders())
-                && !hasTakenPart;
-    }
-
-    private static boolean canStartWithoutOne(Set<RaftPeerId> founders) {
-        return founders.size() >= 3;
+        Survey checked = witnesses.only(Trail.ids(witnesses.servers(Referral::hasCheckedRecord)));
+        if (!checked.reachedFrom(living, living).contains(self)) {
+            return false;
+        }
+        return record.history() == null
+                || checked.only(living).only(checked.leadingTo(holdersOfOwnHistory())).stream()
+                        .anyMatch(Referral::runsApplication);
     }
 
     /**
@@ -295,7 +275,8 @@ final class GroupArrival {
      */
     private Step checkMembership() {
         // A log with a history may have files, so a server that may still be in an earlier group cannot confirm it.
-        Survey witnesses = record.history() == null ? fellows : fellows.only(Trail.ids(members.all()));
+        Survey witnesses =
+                record.history() == null && record.isConfirmed() ? fellows : fellows.only(Trail.ids(members.all()));
         Predicate<Referral> isWitness =
                 reply -> record.history() == null || (reply.runsApplication() && reply.hasCheckedRecord());
         List<Referral.View> files = witnesses.stream()
@@ -319,27 +300,25 @@ final class GroupArrival {
         if (returning.isPresent()) {
             return new Step.Store(record.with(GroupRecord.Origin.returningTo(returning.get())));
         }
-        Survey successors = successorsAmongFounders();
-        if (successors.stream().anyMatch(this::hasReturnedWithoutOtherFiles)) {
-            return acceptRecord();
-        }
         Set<RaftPeer> awaited = new HashSet<>(witnesses.silent().keySet());
         awaited.addAll(witnesses.servers(GroupArrival::isAboutToOpenLog));
-        awaited.addAll(successors.servers(reply -> reply.runsApplication()
-                && reply.record().origin().isUnchecked()
-                && reply.record().trail().endsWith(Trail.ids(firstVoters()))));
         if (files.isEmpty() && !awaited.isEmpty()) {
             return waitFor("until " + Survey.names(List.copyOf(awaited))
                     + " can name their members: start the servers that are down");
         }
         return files.isEmpty() && log != null && continuesIn(log)
                 ? acceptRecord()
-                : new Step.Store(record.ofEarlierGroup());
+                : new Step.Store(record.ofEarlierGroup(self));
     }
 
     /** The group's files may still be on a former member. One that has seen more of this log has the right history. */
     private boolean continuesIn(ApplicationLog log) {
+        boolean hasMissedReturn = fellows.stream()
+                .map(reply -> reply.record().origin())
+                .anyMatch(origin -> (origin.returns() || origin.hadReturned())
+                        && record.trail().endsWith(origin.founders()));
         return log.mayContinue(record.trail().changes(), self)
+                && (hasMissedReturn || record.trail().hasTakenPartIn(log, self, holdersOfOwnHistory()))
                 && fellows.stream()
                         .filter(facts::isForeign)
                         .noneMatch(reply -> log.confirmsMoreOf(
@@ -355,23 +334,6 @@ final class GroupArrival {
                 .map(GroupRecord.Origin::founders)
                 .filter(founders -> founders.contains(self) && record.trail().endsWith(founders))
                 .findFirst();
-    }
-
-    /** The replies of the group's first voters, if this server has left the group of its record to exactly those. */
-    private Survey successorsAmongFounders() {
-        Set<RaftPeerId> founders = Trail.ids(firstVoters());
-        boolean areSuccessors = founders.equals(record.trail().lastVoters()) && !founders.contains(self);
-        return fellows.only(areSuccessors ? founders : Set.of());
-    }
-
-    /**
-     * A group can be deleted and return before its files have followed it. Its new log then hides the former members.
-     */
-    private boolean hasReturnedWithoutOtherFiles(Referral successor) {
-        return successor.hasCheckedRecord()
-                && successor.record().origin().returns()
-                && successor.record().history() == null
-                && fellows.stream().noneMatch(reply -> reply.record().isConfirmed());
     }
 
     private static boolean isAboutToOpenLog(Referral reply) {
@@ -392,10 +354,7 @@ final class GroupArrival {
                 continue;
             }
             GroupRecord.Origin origin = reply.record().origin();
-            boolean agrees = reply.source() == Referral.Source.MEMBERS
-                    ? reply.runsApplication() && reply.hasLog()
-                    : origin.returns()
-                            && (reply.runsApplication() || origin.founders().equals(founders));
+            boolean agrees = agreesToReturn(each.getKey().getId(), reply);
             if (agrees && expectsAnotherHistory(reply) && awaitsSilentFounder()) {
                 undecided.add(each.getKey());
             } else if (agrees && founders.contains(each.getKey().getId())) {
@@ -414,6 +373,19 @@ final class GroupArrival {
                 : new Step.Store(record.withoutReturn());
     }
 
+    private boolean agreesToReturn(RaftPeerId server, Referral reply) {
+        if (reply.source() == Referral.Source.MEMBERS) {
+            return reply.runsApplication() && reply.hasLog();
+        }
+        GroupRecord.Origin origin = reply.record().origin();
+        boolean hasSameFounders = origin.founders().equals(record.origin().founders());
+        return origin.returns()
+                ? reply.runsApplication() || hasSameFounders
+                : origin.hadReturned()
+                        && hasSameFounders
+                        && group.rememberRemoval(server, reply.record().trail());
+    }
+
     /**
      * The history that a server without a log expects counts only if another server has that log, because a recovery
      * may have replaced it.
@@ -428,8 +400,8 @@ final class GroupArrival {
 
     /** Unlike {@link Facts#isForeign}, this also compares records that are not checked yet. */
     private boolean expectsAnotherHistory(Referral reply) {
-        UUID own = stored == LocalGroup.Stored.LOG ? record.history() : null;
-        UUID other = reply.record().history();
+        UUID own = stored == LocalGroup.Stored.LOG && record.isConfirmed() ? record.history() : null;
+        UUID other = reply.record().isConfirmed() ? reply.record().history() : null;
         return own != null && other != null && !own.equals(other);
     }
 
@@ -487,7 +459,7 @@ final class GroupArrival {
             return bootstrapsOf(fellows.stream()
                             .filter(reply -> !reply.record().origin().isUnchecked()))
                     .filter(initial ->
-                            initial.find(self) != null && fellows.silent().isEmpty())
+                            initial.find(self) != null && !mayHideLog(initial) && !mayHideLog(facts.livingMembers()))
                     .findFirst()
                     .map(initial -> start(initial.all(), false))
                     .orElseGet(this::awaitMembership);
@@ -497,6 +469,16 @@ final class GroupArrival {
             return awaitAddition();
         }
         return obstacleAtVoters().map(GroupArrival::waitFor).orElseGet(this::bootstrap);
+    }
+
+    /** Returns true if one of these servers is silent, or has yet to find out if its log is that of the group. */
+    private boolean mayHideLog(GroupMembers servers) {
+        Survey part = fellows.only(Trail.ids(servers.all()));
+        return !part.silent().isEmpty()
+                || part.stream()
+                        .anyMatch(reply -> reply.hasLog()
+                                && reply.record().origin().isUnchecked()
+                                && reply.record().origin().returns());
     }
 
     /** Other servers wait for one that has stored that it bootstraps, so it withdraws that first. */
@@ -570,26 +552,7 @@ final class GroupArrival {
         if (record.ownsFiles() || facts.requests().contains(Facts.Request.BOOTSTRAP)) {
             return start(members.all(), false);
         }
-        return isOnlyLog()
-                ? confirm(record.history())
-                : obstacleAtFormerMembers().map(GroupArrival::waitFor).orElseGet(() -> start(members.all(), false));
-    }
-
-    /**
-     * A server that joins again and gets a snapshot cannot see that it was a member before. If its successor has not
-     * learned the history meanwhile, no server confirms the only log that all of them lead to.
-     */
-    private boolean isOnlyLog() {
-        UUID own = record.history();
-        return record.origin().equals(GroupRecord.Origin.JOINED) // A founder knows that its log is an earlier one.
-                && own != null
-                && stored == LocalGroup.Stored.LOG
-                && firstVoters().isEmpty()
-                && fellows.silent().isEmpty()
-                && fellows.stream()
-                        .allMatch(reply -> reply.record().origin().equals(GroupRecord.Origin.JOINED)
-                                && !reply.record().isConfirmed()
-                                && (!reply.hasLog() || own.equals(reply.record().history())));
+        return obstacleAtFormerMembers().map(GroupArrival::waitFor).orElseGet(() -> start(members.all(), false));
     }
 
     /** No voter has the files, but they may be on a former member, or about to begin on another server. */

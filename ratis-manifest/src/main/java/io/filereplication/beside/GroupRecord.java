@@ -1,7 +1,10 @@
 package io.filereplication.beside;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Set;
 import java.util.UUID;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.jspecify.annotations.Nullable;
 
@@ -14,11 +17,22 @@ import org.jspecify.annotations.Nullable;
  *
  * @param history that of this server's log, or of the log that it waits for; null if it is unknown
  * @param isConfirmed true if that history is the one of the application's group, as of the last checked log
+ * @param doubted the records of this server's last memberships, the oldest first, which may be about an earlier group.
+ *     {@link Fellows} can restore them until the server has the group's files
  */
 public record GroupRecord(
-        State state, Trail trail, @Nullable UUID history, boolean isConfirmed, Origin origin) {
+        State state,
+        Trail trail,
+        @Nullable UUID history,
+        boolean isConfirmed,
+        Origin origin,
+        List<GroupRecord> doubted) {
     /** The record of a server that has stored nothing. */
-    public static final GroupRecord NONE = new GroupRecord(State.UNUSED, Trail.EMPTY, null, false, Origin.UNKNOWN);
+    public static final GroupRecord NONE =
+            new GroupRecord(State.UNUSED, Trail.EMPTY, null, false, Origin.UNKNOWN, List.of());
+
+    /** Limits the size of a record. */
+    static final int MAX_DOUBTED = 8;
 
     /** This server's part in the file group. */
     public enum State {
@@ -37,18 +51,20 @@ public record GroupRecord(
      * @param hasJoined true if other servers may have had the files before this server had the group
      * @param founders the voters with which the group was added here, or else none or those of an earlier addition
      * @param returns true if those were the last voters of the deleted group, as far as this server knows
+     * @param hadReturned true if that was so before the group was added here again. Other founders may still need it
      */
-    record Origin(boolean isUnchecked, boolean hasJoined, Set<RaftPeerId> founders, boolean returns) {
-        static final Origin UNKNOWN = new Origin(false, false, Set.of(), false);
-        static final Origin JOINED = new Origin(false, true, Set.of(), false);
+    record Origin(
+            boolean isUnchecked, boolean hasJoined, Set<RaftPeerId> founders, boolean returns, boolean hadReturned) {
+        static final Origin UNKNOWN = new Origin(false, false, Set.of(), false, false);
+        static final Origin JOINED = new Origin(false, true, Set.of(), false, false);
 
         static Origin returningTo(Set<RaftPeerId> founders) {
-            return new Origin(true, true, founders, true);
+            return new Origin(true, true, founders, true, false);
         }
 
         /** The former founders stay, because the new log may be that of the same group. */
         Origin unchecked() {
-            return new Origin(true, true, founders, false);
+            return new Origin(true, true, founders, false, returns || hadReturned);
         }
 
         /** Returns true if the new log has not shown yet whether the group continues, returns, or is another one. */
@@ -57,11 +73,11 @@ public record GroupRecord(
         }
 
         Origin checked() {
-            return new Origin(false, hasJoined, founders, returns);
+            return new Origin(false, hasJoined, founders, returns, hadReturned);
         }
 
         Origin withoutReturn() {
-            return new Origin(isUnchecked, hasJoined, founders, false);
+            return new Origin(isUnchecked, hasJoined, founders, false, false);
         }
     }
 
@@ -70,39 +86,53 @@ public record GroupRecord(
     }
 
     GroupRecord in(State next) {
-        return new GroupRecord(next, trail, history, isConfirmed, origin);
+        return new GroupRecord(next, trail, history, isConfirmed, origin, doubted);
     }
 
     GroupRecord with(Trail next) {
-        return new GroupRecord(state, next, history, isConfirmed, origin);
+        return new GroupRecord(state, next, history, isConfirmed, origin, doubted);
     }
 
     GroupRecord with(Origin next) {
-        return new GroupRecord(state, trail, history, isConfirmed, next);
+        return new GroupRecord(state, trail, history, isConfirmed, next, doubted);
+    }
+
+    GroupRecord doubting(List<GroupRecord> next) {
+        return new GroupRecord(state, trail, history, isConfirmed, origin, next);
     }
 
     GroupRecord withHistory(@Nullable UUID next) {
-        return new GroupRecord(state, trail, next, isConfirmed, origin);
+        return new GroupRecord(state, trail, next, isConfirmed, origin, doubted);
     }
 
     /** The application's group has the history {@code found}, or begins a new one if that is null. */
     GroupRecord confirmed(@Nullable UUID found) {
         boolean continues = found != null && found.equals(history);
         if (origin.isUnchecked() && !continues) {
-            return new GroupRecord(state, Trail.EMPTY, found, true, Origin.JOINED);
+            return new GroupRecord(state, Trail.EMPTY, found, true, Origin.JOINED, List.of());
         }
         return new GroupRecord(
-                state, continues ? trail.withFormer() : trail.withoutFormer(), found, true, origin.checked());
+                state,
+                continues ? trail.withFormer() : trail.withoutFormer(),
+                found,
+                true,
+                origin.checked(),
+                List.of());
     }
 
     /** This server no longer has or expects a log. */
     GroupRecord withoutFiles() {
-        return new GroupRecord(state, trail, null, false, origin);
+        return new GroupRecord(state, trail, null, false, origin, List.of());
     }
 
     /** The next group with this id does not get these files, even on their last members. */
     GroupRecord withoutReturn() {
         return with(trail.withoutLastVoters()).with(origin.withoutReturn());
+    }
+
+    /** Only a server that knows the history can bring these files into a group again. */
+    GroupRecord withoutClaims() {
+        return with(trail.withoutRemovals()).withoutReturn().doubting(List.of());
     }
 
     /**
@@ -132,16 +162,19 @@ public record GroupRecord(
                 && !next.replays(self, local.log())) {
             next = next.with(next.trail.since(own.index()))
                     .with(next.origin.withoutReturn())
+                    .doubting(List.of())
                     .updated(self, local.log(), false);
         } else if (survey != null && history != null && state == State.SERVING) {
             // The servers that have led there may be switched off.
-            next = next.with(next.trail.withNew(survey.servers(
-                    reply -> history.equals(reply.history()) && (reply.runsApplication() || reply.servesFiles()))));
+            List<RaftPeer> found = survey.servers(
+                    reply -> history.equals(reply.history()) && (reply.runsApplication() || reply.servesFiles()));
+            next = next.with(next.trail.withNew(found).trusting(found));
         }
         if (files == null) {
             return next;
         }
-        return next.with(next.trail.with(files.members().all()))
+        List<RaftPeer> members = files.members().all();
+        return next.with(next.trail.with(members).trusting(members))
                 .withHistory(local.history() != null ? local.history() : history);
     }
 
@@ -154,9 +187,13 @@ public record GroupRecord(
         if (next.origin.isUnchecked() && !isRemoved) {
             return next;
         }
-        Trail seen = next.trail.with(log.fellowsOf(self, next.trail.index()));
-        return next.with(log.configurations().isEmpty() ? seen : seen.endingWith(log))
-                .with(next.originIn(self, log));
+        Trail seen = next.trail.with(log, self);
+        // Two groups can remove this server at the same index. That removal then confirms only the newer record.
+        return next.with(seen)
+                .with(next.originIn(self, log))
+                .doubting(next.doubted.stream()
+                        .filter(older -> !seen.sharesRemovalOf(self, older.trail))
+                        .toList());
     }
 
     private boolean replays(RaftPeerId self, @Nullable ApplicationLog log) {
@@ -186,15 +223,35 @@ public record GroupRecord(
             return this;
         }
         if (log.mayContinue(trail.changes(), self)) {
-            // A later group may have listed this server without ever reaching it, so a member asks the voters first.
-            return isRemoved ? with(origin.checked()) : this;
+            if (!isRemoved) {
+                return this; // A member asks the voters first.
+            }
+            boolean continues =
+                    trail.hasTakenPartIn(log, self, Set.of(self)) || trail.endsWith(Trail.ids(log.firstVoters()));
+            return continues ? with(origin.checked()) : ofEarlierGroup(self);
         }
         // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.
-        return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup();
+        return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup(self);
     }
 
-    GroupRecord ofEarlierGroup() {
-        return new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED);
+    /** Begins the record of another group. This one stays among the doubted ones if a removal could confirm it. */
+    GroupRecord ofEarlierGroup(RaftPeerId self) {
+        List<GroupRecord> more = new ArrayList<>(doubted);
+        if (trail.hasRemovalOf(self) && more.size() < MAX_DOUBTED) {
+            more.add(doubting(List.of()));
+        }
+        return new GroupRecord(state, trail.ofEarlierGroup(), history, false, Origin.JOINED, more);
+    }
+
+    /** One of the doubted records is about this group after all. */
+    GroupRecord restoring(GroupRecord older) {
+        return new GroupRecord(
+                state,
+                trail.continuing(older.trail),
+                history,
+                isConfirmed || older.isConfirmed,
+                origin.equals(Origin.JOINED) ? older.origin.checked() : origin,
+                doubted.stream().filter(each -> !each.equals(older)).toList());
     }
 
     /** A founder may bootstrap the file group, unless at least half of the founders have left. */
@@ -208,6 +265,6 @@ public record GroupRecord(
                 .count();
         boolean haveLeft = !founders.isEmpty() && log.isCaughtUp() && 2 * staying <= founders.size();
         boolean hasJoined = (origin.hasJoined() && !isFounder) || (haveLeft && !isConfirmed);
-        return new Origin(origin.isUnchecked(), hasJoined, founders, origin.returns());
+        return new Origin(origin.isUnchecked(), hasJoined, founders, origin.returns(), origin.hadReturned());
     }
 }

@@ -157,7 +157,7 @@ final class OwnedGroup {
                 // A program that has deleted the storage root wants the id for a new group. And files that have
                 // left this server can only return on others.
                 boolean mayReturn = added.hasRoot() && next.state() != GroupRecord.State.LEFT;
-                next = (mayReturn ? next : next.withoutReturn()).onNewLog(added.kind() == LocalGroup.Kind.MANAGED);
+                next = (mayReturn ? next : next.withoutClaims()).onNewLog(added.kind() == LocalGroup.Kind.MANAGED);
             }
             next = store(stored, next.in(GroupRecord.State.SERVING));
             return opens ? open(added, next) : next;

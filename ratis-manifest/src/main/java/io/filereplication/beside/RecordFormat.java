@@ -12,7 +12,9 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.Collection;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Objects;
@@ -21,6 +23,8 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
@@ -53,6 +57,10 @@ public final class RecordFormat {
     private static final String LAST = "last.";
     private static final String CHANGE = "change.";
     private static final String FOUNDER = "founder.";
+    private static final String WITNESS = "witness.";
+    private static final String WITNESSES = "witnesses";
+    private static final String REMOVAL = "removal.";
+    private static final String DOUBTED = "doubted.";
     private static final String CONFIRMED = "confirmed";
     private static final String JOINED = "joined";
 
@@ -80,7 +88,13 @@ public final class RecordFormat {
                 stored.trail(),
                 stored.history() != null ? stored.history() : directories.historyInLog(),
                 stored.isConfirmed(),
-                new Origin(origin.isUnchecked(), directories.hasJoined(), origin.founders(), origin.returns()));
+                new Origin(
+                        origin.isUnchecked(),
+                        directories.hasJoined(),
+                        origin.founders(),
+                        origin.returns(),
+                        origin.hadReturned()),
+                stored.doubted());
     }
 
     /**
@@ -102,16 +116,22 @@ public final class RecordFormat {
 
     /** An earlier release uses each log that it has, so its files count as confirmed. */
     static GroupRecord ofEarlierRelease(Collection<RaftPeer> servers, boolean hasFiles, @Nullable UUID history) {
-        Trail trail = new Trail(-1, Map.of(), Set.of(), null, new TreeMap<>()).with(servers);
-        return new GroupRecord(State.UNUSED, trail, history, hasFiles, Origin.UNKNOWN);
+        Trail trail = new Trail(-1, Map.of(), Set.of(), null, new TreeMap<>(), Witnesses.NONE, Set.of())
+                .with(servers)
+                .trusting(servers);
+        return new GroupRecord(State.UNUSED, trail, history, hasFiles, Origin.UNKNOWN, List.of());
     }
 
     static String toText(GroupRecord record) throws IOException {
+        StringWriter text = new StringWriter();
+        withJoined(record).store(text, null);
+        return text.toString();
+    }
+
+    private static Properties withJoined(GroupRecord record) {
         Properties properties = toProperties(record);
         setFlag(properties, JOINED, record.origin().hasJoined());
-        StringWriter text = new StringWriter();
-        properties.store(text, null);
-        return text.toString();
+        return properties;
     }
 
     /** Throws {@link IllegalArgumentException} if the text is not a record. */
@@ -122,6 +142,15 @@ public final class RecordFormat {
     }
 
     private static GroupRecord parse(Properties stored, boolean hasFiles) {
+        List<GroupRecord> doubted = IntStream.range(0, GroupRecord.MAX_DOUBTED)
+                .mapToObj(number -> section(stored, DOUBTED + number + "."))
+                .takeWhile(section -> !section.isEmpty())
+                .map(section -> parseOne(section, false))
+                .toList();
+        return parseOne(stored, hasFiles).doubting(doubted);
+    }
+
+    private static GroupRecord parseOne(Properties stored, boolean hasFiles) {
         Map<RaftPeerId, Trail.Address> addresses = new LinkedHashMap<>();
         for (RaftPeerId id : ids(stored, ADDRESS)) {
             addresses.put(
@@ -136,36 +165,73 @@ public final class RecordFormat {
                         addresses,
                         ids(stored, FORMER),
                         knowsLast ? ids(stored, LAST) : null,
-                        changes(stored)),
+                        changes(stored),
+                        witnesses(stored),
+                        removals(stored)),
                 history == null ? null : UUID.fromString(history),
                 stored.containsKey(CONFIRMED) ? flag(stored, CONFIRMED) : hasFiles,
                 new Origin(
                         flag(stored, "unchecked"),
                         flag(stored, JOINED),
                         ids(stored, FOUNDER),
-                        flag(stored, "returns")));
+                        flag(stored, "returns"),
+                        flag(stored, "had-returned")),
+                List.of());
     }
 
     private static boolean flag(Properties stored, String key) {
         return Boolean.parseBoolean(stored.getProperty(key));
     }
 
+    /** The properties whose keys have this prefix, without the prefix. */
+    private static Properties section(Properties stored, String prefix) {
+        Properties section = new Properties();
+        stored.forEach((key, value) -> {
+            if (key.toString().startsWith(prefix)) {
+                section.setProperty(key.toString().substring(prefix.length()), value.toString());
+            }
+        });
+        return section;
+    }
+
     private static Set<RaftPeerId> ids(Properties stored, String prefix) {
-        return stored.stringPropertyNames().stream()
-                .filter(key -> key.startsWith(prefix))
-                .map(key -> RaftPeerId.valueOf(key.substring(prefix.length())))
+        return section(stored, prefix).stringPropertyNames().stream()
+                .map(RaftPeerId::valueOf)
                 .collect(Collectors.toSet());
     }
 
     private static NavigableMap<Long, Integer> changes(Properties stored) {
         NavigableMap<Long, Integer> changes = new TreeMap<>();
-        for (String key : stored.stringPropertyNames()) {
-            if (key.startsWith(CHANGE)) {
-                changes.put(
-                        Long.parseLong(key.substring(CHANGE.length())), Integer.parseInt(stored.getProperty(key, "")));
-            }
+        for (String index : section(stored, CHANGE).stringPropertyNames()) {
+            changes.put(Long.parseLong(index), Integer.parseInt(stored.getProperty(CHANGE + index, "")));
         }
         return changes;
+    }
+
+    private static Set<Trail.Removal> removals(Properties stored) {
+        Set<Trail.Removal> removals = new HashSet<>();
+        for (String key : section(stored, REMOVAL).stringPropertyNames()) {
+            String[] parts = key.split("\\.", 3);
+            if (parts.length < 3) {
+                throw new IllegalArgumentException("A removal needs an index, a fingerprint and a server");
+            }
+            removals.add(new Trail.Removal(
+                    RaftPeerId.valueOf(parts[2]), Long.parseLong(parts[0]), Integer.parseInt(parts[1])));
+        }
+        return removals;
+    }
+
+    /** Release 0.8.0 and older ones trust each server that they have seen in the group. */
+    private static Witnesses witnesses(Properties stored) {
+        if (!flag(stored, WITNESSES)) {
+            Set<RaftPeerId> current = new HashSet<>(ids(stored, ADDRESS));
+            current.removeAll(ids(stored, FORMER));
+            return Witnesses.NONE.withEach(current);
+        }
+        return new Witnesses(Stream.iterate(0, number -> number + 1)
+                .map(number -> ids(stored, WITNESS + number + "."))
+                .takeWhile(set -> !set.isEmpty())
+                .collect(Collectors.toSet()));
     }
 
     private static Properties toProperties(GroupRecord record) {
@@ -184,11 +250,27 @@ public final class RecordFormat {
         setFlag(stored, "left", record.state() == State.LEFT);
         setFlag(stored, "unchecked", record.origin().isUnchecked());
         setFlag(stored, "returns", record.origin().returns());
+        setFlag(stored, "had-returned", record.origin().hadReturned());
         setFlag(stored, "last-unknown", trail.lastVoters() == null);
         setIds(stored, LAST, Objects.requireNonNullElse(trail.lastVoters(), Set.of()));
         trail.changes().forEach((index, fingerprint) -> stored.setProperty(CHANGE + index, fingerprint.toString()));
         setIds(stored, FORMER, trail.former());
         setIds(stored, FOUNDER, record.origin().founders());
+        if (!trail.witnesses().equals(Witnesses.NONE.withEach(trail.current()))) {
+            setFlag(stored, WITNESSES, true);
+            List<Set<RaftPeerId>> sets = List.copyOf(trail.witnesses().sets());
+            for (int number = 0; number < sets.size(); number++) {
+                setIds(stored, WITNESS + number + ".", sets.get(number));
+            }
+        }
+        for (Trail.Removal removal : trail.removals()) {
+            stored.setProperty(REMOVAL + removal.index() + "." + removal.fingerprint() + "." + removal.server(), "");
+        }
+        for (int number = 0; number < record.doubted().size(); number++) {
+            String prefix = DOUBTED + number + ".";
+            withJoined(record.doubted().get(number))
+                    .forEach((key, value) -> stored.setProperty(prefix + key, value.toString()));
+        }
         return stored;
     }
 

@@ -71,6 +71,10 @@ public record Referral(
         return new Referral(Source.NO_PLUGIN, record, hasLog, storesApplication, application, files);
     }
 
+    Referral with(GroupRecord next) {
+        return new Referral(source, next, hasLog, storesApplication, application, files);
+    }
+
     boolean hasApplication() {
         return application != null;
     }

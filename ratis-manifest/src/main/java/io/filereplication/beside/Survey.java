@@ -62,13 +62,9 @@ record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
 
     /** The part of this survey that is about {@code servers}. */
     Survey only(Set<RaftPeerId> servers) {
-        return matching(servers::contains);
-    }
-
-    Survey matching(Predicate<RaftPeerId> wanted) {
         Survey part = new Survey(new LinkedHashMap<>(replies), new LinkedHashMap<>(silent));
-        part.replies.keySet().removeIf(server -> !wanted.test(server.getId()));
-        part.silent.keySet().removeIf(server -> !wanted.test(server.getId()));
+        part.replies.keySet().removeIf(server -> !servers.contains(server.getId()));
+        part.silent.keySet().removeIf(server -> !servers.contains(server.getId()));
         return part;
     }
 
@@ -88,6 +84,18 @@ record Survey(Map<RaftPeer, Referral> replies, Map<RaftPeer, Silence> silent) {
             }
         }
         return reached;
+    }
+
+    /** Returns {@code holders}, and each server whose {@link Witnesses} lead to them. */
+    Set<RaftPeerId> leadingTo(Set<RaftPeerId> holders) {
+        Set<RaftPeerId> leading = new HashSet<>(holders);
+        Predicate<Referral> leads = reply -> !reply.record().origin().isUnchecked()
+                && reply.record().trail().witnesses().includeOneOf(leading);
+        boolean hasGrown = true;
+        while (hasGrown) {
+            hasGrown = leading.addAll(Trail.ids(servers(leads)));
+        }
+        return leading;
     }
 
     /** Joins the ids of at least one server for a sentence. */

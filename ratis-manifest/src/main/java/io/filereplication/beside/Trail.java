@@ -21,14 +21,19 @@ import org.jspecify.annotations.Nullable;
  * @param former the servers that are known only from an earlier group with the same id
  * @param lastVoters the last known voters of the application's group; null if release 0.7.0 or older has stored this
  * @param changes the fingerprints of the last changes of members that have led to those voters, by log index
+ * @param witnesses the servers whose records this server trusts
+ * @param removals the removals of voters, including those in the logs from before a return
  */
 record Trail(
         long index,
         Map<RaftPeerId, Address> addresses,
         Set<RaftPeerId> former,
         @Nullable Set<RaftPeerId> lastVoters,
-        NavigableMap<Long, Integer> changes) {
-    static final Trail EMPTY = new Trail(-1, Map.of(), Set.of(), Set.of(), Collections.emptyNavigableMap());
+        NavigableMap<Long, Integer> changes,
+        Witnesses witnesses,
+        Set<Removal> removals) {
+    static final Trail EMPTY =
+            new Trail(-1, Map.of(), Set.of(), Set.of(), Collections.emptyNavigableMap(), Witnesses.NONE, Set.of());
 
     /** Unlike {@link RaftPeer#equals}, this record compares the addresses. A missing address is empty. */
     record Address(String raft, String admin) {
@@ -38,6 +43,9 @@ record Trail(
                     Objects.requireNonNullElse(server.getAdminAddress(), ""));
         }
     }
+
+    /** Identifies the configuration of the application's group that has begun to remove a voter. */
+    record Removal(RaftPeerId server, long index, int fingerprint) {}
 
     static Set<RaftPeerId> ids(Collection<RaftPeer> servers) {
         return servers.stream().map(RaftPeer::getId).collect(Collectors.toSet());
@@ -65,7 +73,7 @@ record Trail(
             more.put(server.getId(), Address.of(server));
             fewer.remove(server.getId());
         }
-        return new Trail(index, more, fewer, lastVoters, changes);
+        return new Trail(index, more, fewer, lastVoters, changes, witnesses, removals);
     }
 
     /** Like {@link #with}, but keeps the known addresses, which are more reliable than those from other servers. */
@@ -75,51 +83,94 @@ record Trail(
                 .toList());
     }
 
-    Trail endingWith(ApplicationLog log) {
-        return new Trail(index, addresses, former, ids(log.lastVoters()), log.changesAfter(changes));
+    /** Makes each of these servers a witness. */
+    Trail trusting(Collection<RaftPeer> servers) {
+        return new Trail(index, addresses, former, lastVoters, changes, witnesses.withEach(ids(servers)), removals);
+    }
+
+    /** Adds everything that a log of the application's group shows. */
+    Trail with(ApplicationLog log, RaftPeerId self) {
+        Trail seen = with(log.fellowsOf(self, index)).withEvidence(log.witnessesSince(index), log.removalsSince(index));
+        return log.configurations().isEmpty() ? seen : seen.endingWith(log);
+    }
+
+    /** Adds an older trail of the same group. Its servers are among the addresses of this one. */
+    Trail continuing(Trail older) {
+        Set<RaftPeerId> fewer = new HashSet<>(former);
+        older.current().forEach(fewer::remove);
+        return new Trail(index, addresses, fewer, lastVoters, changes, witnesses, removals)
+                .withEvidence(older.witnesses.sets(), older.removals);
+    }
+
+    private Trail withEvidence(Set<Set<RaftPeerId>> moreWitnesses, Set<Removal> moreRemovals) {
+        Set<Removal> all = new HashSet<>(removals);
+        all.addAll(moreRemovals);
+        return new Trail(index, addresses, former, lastVoters, changes, witnesses.with(moreWitnesses), all);
+    }
+
+    Trail withoutRemovals() {
+        return new Trail(index, addresses, former, lastVoters, changes, witnesses, Set.of());
+    }
+
+    boolean hasRemovalOf(RaftPeerId server) {
+        return removals.stream().anyMatch(removal -> removal.server().equals(server));
+    }
+
+    boolean sharesRemovalOf(RaftPeerId server, Trail other) {
+        return removals.stream()
+                .anyMatch(removal -> removal.server().equals(server) && other.removals.contains(removal));
+    }
+
+    private Trail endingWith(ApplicationLog log) {
+        return new Trail(
+                index, addresses, former, ids(log.lastVoters()), log.changesAfter(changes), witnesses, removals);
     }
 
     Trail withoutLastVoters() {
-        return new Trail(index, addresses, former, Set.of(), changes);
+        return new Trail(index, addresses, former, Set.of(), changes, witnesses, removals);
     }
 
     /** Forgets the servers, because only those since the configuration at {@code from} still matter. */
     Trail since(long from) {
-        return new Trail(from, Map.of(), Set.of(), Set.of(), changes);
+        return new Trail(from, Map.of(), Set.of(), Set.of(), changes, Witnesses.NONE, Set.of());
     }
 
     /** The stored index means nothing in a new log of the application's group. */
     Trail inNewLog() {
-        return new Trail(-1, addresses, former, lastVoters, changes);
+        return new Trail(-1, addresses, former, lastVoters, changes, witnesses, removals);
     }
 
     /** Makes all servers former ones. */
     Trail ofEarlierGroup() {
-        return new Trail(-1, addresses, Set.copyOf(addresses.keySet()), Set.of(), Collections.emptyNavigableMap());
+        return new Trail(
+                -1,
+                addresses,
+                Set.copyOf(addresses.keySet()),
+                Set.of(),
+                Collections.emptyNavigableMap(),
+                Witnesses.NONE,
+                Set.of());
     }
 
     /** The former servers belong to this group after all. */
     Trail withFormer() {
-        return new Trail(index, addresses, Set.of(), lastVoters, changes);
+        return new Trail(index, addresses, Set.of(), lastVoters, changes, witnesses.withEach(former), removals);
     }
 
     Trail withoutFormer() {
         Map<RaftPeerId, Address> fewer = new LinkedHashMap<>(addresses);
         fewer.keySet().removeAll(former);
-        return new Trail(index, fewer, Set.of(), lastVoters, changes);
+        return new Trail(index, fewer, Set.of(), lastVoters, changes, witnesses, removals);
     }
 
-    /** Returns true if {@code later} has seen these changes too, as far as it remembers. */
-    boolean isContinuedBy(Trail later) {
-        return changes.entrySet().stream().allMatch(change -> {
-            Map.Entry<Long, Integer> seen = later.changes.floorEntry(change.getKey());
-            return seen == null ? !later.changes.isEmpty() : seen.getValue().equals(change.getValue());
-        });
-    }
-
-    /** Returns true if the changes of the two trails are from different logs. */
-    boolean contradicts(Trail other) {
-        return !isContinuedBy(other) && !other.isContinuedBy(this);
+    /**
+     * Returns true if {@code log} has not only listed {@code self} before it has added that server again.
+     *
+     * @param holders this server, and the others that are known to have the same files
+     */
+    boolean hasTakenPartIn(ApplicationLog log, RaftPeerId self, Set<RaftPeerId> holders) {
+        Trail before = EMPTY.with(log.beforeAdditionOf(self), self);
+        return sharesRemovalOf(self, before) || before.witnesses.includeOneOf(holders);
     }
 
     /** Returns true if a group that begins with these voters is the deleted group on its last members. */

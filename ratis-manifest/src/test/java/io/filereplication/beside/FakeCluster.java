@@ -57,6 +57,7 @@ final class FakeCluster {
     private final List<Supplier<String>> trace = new ArrayList<>();
     private @Nullable String violation;
     private int puts;
+    private long dropsUntilMillis;
 
     FakeCluster(SplittableRandom random, Function<Facts, Step> rules) {
         this.random = random;
@@ -94,7 +95,13 @@ final class FakeCluster {
     }
 
     boolean dropsNow() {
-        return hasFaults && random.nextDouble() < dropRate;
+        return hasFaults && (time.millis() < dropsUntilMillis || random.nextDouble() < dropRate);
+    }
+
+    /** Referrals and recalls fail, as if only Ratis's administrative port were blocked. */
+    void dropRequestsFor(Duration duration) {
+        trace("network", "drops all requests for " + duration.toMillis() + " ms");
+        dropsUntilMillis = time.millis() + duration.toMillis();
     }
 
     void startLater(FakeServer server) {

@@ -125,6 +125,9 @@ final class FakeRaft {
         Member leader;
 
         private final boolean hadMembers;
+        /** True if the member has started without a log and as no member, and no leader has added it since. */
+        private boolean isStarting;
+
         private long heardMillis = time.millis();
         private @Nullable GroupMembers staged;
         private long stagedMillis;
@@ -137,6 +140,7 @@ final class FakeRaft {
             this.initial = initial;
             this.hadMembers = log.committed != null;
             this.knownFrom = log.start;
+            this.isStarting = !members().all().contains(self) && log.last == null;
         }
 
         Members members() {
@@ -239,7 +243,8 @@ final class FakeRaft {
                     .map(members::get)
                     .filter(voter -> voter != null && voter.grantsVote(this))
                     .toList();
-            if (!voters.now().listeners().contains(self)
+            if (!isStarting
+                    && !voters.now().listeners().contains(self)
                     && (voters.all().contains(self) || !hasCommittedMembers())
                     && grantsVote(this)
                     && voters.isQuorum(voter -> granting.contains(members.get(voter)))) {
@@ -289,6 +294,7 @@ final class FakeRaft {
             Entry newest = Objects.requireNonNull(sender.log.last);
             stepDown();
             leader = sender;
+            isStarting &= !sender.members().all().contains(self);
             heardMillis = time.millis();
             log.term = sender.log.term;
             long next = log.last != null && newest.contains(log.last) ? log.last.index + 1 : 0;

@@ -130,7 +130,7 @@ class GroupArrivalTest {
         var member = new Replica(Replica.Phase.SETTLED, voters(N1), 9, RaftPeerRole.LEADER, false);
         var local = new LocalGroup.Inspection(
                 member, true, null, LocalGroup.Parts.OPEN, LocalGroup.Stored.MARKER, null, null, false);
-        GroupRecord record = waiting.with(Trail.EMPTY.with(ALL.all()));
+        GroupRecord record = waiting.with(Trail.EMPTY.with(ALL.all()).trusting(ALL.all()));
         Survey survey = new Survey(Map.of(N2, survivor), Map.of(N3, new Survey.Silence("lost", true)));
 
         assertThat(NextStep.of(facts(local, record, survey))).isEqualTo(new Step.Store(record.withHistory(recovered)));
@@ -138,28 +138,6 @@ class GroupArrivalTest {
                         .isOfAnotherGroup(recovered))
                 .as("the survivor keeps serving")
                 .isFalse();
-    }
-
-    @Test
-    void theOnlyLogBehindASnapshotIsUsedUnlessItsServerHasFoundedTheGroup() {
-        GroupRecord joined = GroupRecord.NONE.onNewLog(true);
-        Referral other = new Referral(Referral.Source.RECORD, joined, false, true, APPLICATION, null);
-        var local = new LocalGroup.Inspection(
-                new Replica(Replica.Phase.SETTLED, ALL, 9, RaftPeerRole.FOLLOWER, false),
-                true,
-                null,
-                LocalGroup.Parts.OPEN,
-                LocalGroup.Stored.LOG,
-                null,
-                null,
-                false);
-        Function<GroupRecord, Step> next =
-                record -> NextStep.of(facts(local, record, new Survey(Map.of(N2, other, N3, other), Map.of())));
-        GroupRecord doubted = joined.withHistory(HISTORY);
-        var founded = new GroupRecord.Origin(false, true, Set.of(N1.getId(), N2.getId()), false);
-
-        assertThat(next.apply(doubted)).isEqualTo(new Step.Store(doubted.confirmed(HISTORY)));
-        assertThat(next.apply(doubted.with(founded))).isInstanceOf(Step.Wait.class);
     }
 
     @Test

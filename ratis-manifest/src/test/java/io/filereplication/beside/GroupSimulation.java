@@ -34,6 +34,8 @@ final class GroupSimulation {
     private final boolean abortsReplays;
     /** True if a new group often removes one of its three first voters, which the program has not reached. */
     private final boolean missesFounders;
+    /** True if the servers often get no referrals for a while, so that the group moves far ahead of its files. */
+    private final boolean outrunsFiles;
     /** The last members of the group, while it is deleted. */
     private GroupMembers last = NOBODY;
     /** The last voters of each earlier group whose files may still exist. */
@@ -61,12 +63,16 @@ final class GroupSimulation {
         this.waitsAtClose = waitsAtClose;
         this.abortsReplays = seed % 5 == 3;
         this.missesFounders = seed % 10 == 4;
+        this.outrunsFiles = seed % 10 == 6 || seed % 20 == 14;
         cluster.servers.get(0).isEarlierRelease = seed % 10 == 0;
     }
 
     void run() {
         create();
         for (int step = 0; step < STEPS; step++) {
+            if (outrunsFiles && random.nextInt(cluster.isDeleted ? 2 : 6) == 0) {
+                cluster.dropRequestsFor(Duration.ofMillis(random.nextInt(15_000)));
+            }
             if (cluster.isDeleted) {
                 whileDeleted();
             } else {
@@ -200,7 +206,6 @@ final class GroupSimulation {
     }
 
     private void leave(FakeServer server) {
-        awaitFilesAfterMissedFounder();
         cluster.trace("program", "removes " + server);
         GroupMembers next = cluster.layout.without(server.peer.getId());
         await("Rule 1: the remaining voters know each other", () -> canElectLeader(next.voters()));
@@ -241,7 +246,6 @@ final class GroupSimulation {
     }
 
     private void delete(boolean keepsDirectories) {
-        awaitFilesAfterMissedFounder();
         cluster.trace("program", "deletes the group" + (keepsDirectories ? ", but not its directories" : ""));
         last = cluster.layout;
         cluster.layout = NOBODY;
@@ -383,7 +387,7 @@ final class GroupSimulation {
                         && committed.membersIndex == leader.log.last.membersIndex
                         && leader.role == RaftPeerRole.LEADER) {
                     // Some programs take snapshots, so that a new member sees no earlier configuration.
-                    if (random.nextInt(8) == 0) {
+                    if (random.nextInt(outrunsFiles ? 3 : 8) == 0) {
                         leader.log.start = committed.index;
                         hasSnapshot = true;
                     }
@@ -398,20 +402,13 @@ final class GroupSimulation {
         });
     }
 
-    /** Until then, a move or a return can adopt the earlier files of that founder, as edge-cases.md says. */
-    private void awaitFilesAfterMissedFounder() {
-        if (hasMissedFounder && cluster.acknowledged.isEmpty()) {
-            awaitPut();
-        }
-    }
-
     private void awaitPut() {
         FakeServer writer = cluster.server(oneOf(cluster.layout.all()));
         long start = cluster.time.millis();
         await("Rule 2: " + writer + " accepts a put", () -> {
             removeRestartedGroups();
             // The manual has this step for a group that has moved before it had files, and cannot prove that.
-            boolean isUnproven = cluster.allowed.isEmpty() && (hasSnapshot || hasLostServer());
+            boolean isUnproven = cluster.allowed.isEmpty() && (hasSnapshot || hasLostServer() || hasMissedFounder);
             GroupOwner voter = cluster.server(cluster.layout.voters().get(0)).owner;
             if (isUnproven && cluster.time.millis() - start > TIMEOUT.toMillis() / 2 && voter != null) {
                 voter.allowBootstrap(FakeCluster.ID);
@@ -461,7 +458,8 @@ final class GroupSimulation {
                 "Rule 3: the files have left " + server,
                 () -> server.opened == null
                         && (hasLostServer() || server.owner.ids().isEmpty()));
-        boolean hasProof = server.hasSeenRemoval || server.stored.state() == GroupRecord.State.LEFT;
+        boolean hasProof =
+                (server.hasSeenRemoval && knowsMember(server)) || server.stored.state() == GroupRecord.State.LEFT;
         if (hasProof && server.applicationLog == null && random.nextBoolean()) {
             await("Rule 6: " + server + " stores its proof", () -> server.stored.state() == GroupRecord.State.LEFT);
             server.stop();

@@ -1,0 +1,89 @@
+package io.filereplication.beside;
+
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Predicate;
+import org.apache.ratis.protocol.RaftPeer;
+import org.apache.ratis.protocol.RaftPeerId;
+
+/**
+ * Separates the present and former members of the application's group from the servers of earlier groups with its id.
+ *
+ * <p>A server that was removed and is added again may not see that in its new log, which can begin at a snapshot or at
+ * a return. It then {@link GroupRecord#doubted doubts} its record. That record counts again if the group remembers the
+ * same removal. Each server also applies this rule to the replies of the others, so nobody bootstraps too early.
+ */
+final class Fellows {
+    private final Set<RaftPeerId> members;
+    /** The part of this server's knowledge that is certainly about the group. */
+    private final Trail trail;
+
+    private final Survey survey;
+
+    private Fellows(Facts facts, Survey all) {
+        GroupRecord.Origin origin = facts.record().origin();
+        this.members = Trail.ids(facts.livingMembers().all());
+        this.trail = origin.isUnchecked() ? trailOfLog(facts) : facts.record().trail();
+
+        Set<RaftPeerId> first = new HashSet<>(members);
+        first.addAll(Trail.ids(facts.fromLog()));
+        if (!origin.isUnchecked()) {
+            first.addAll(trail.current());
+        } else if (origin.returns()) {
+            first.addAll(origin.founders());
+        }
+        this.survey = all.around(
+                first,
+                facts.record().ownsFiles()
+                        ? Set.of()
+                        : Trail.ids(facts.ownMembers().all()));
+    }
+
+    private static Trail trailOfLog(Facts facts) {
+        ApplicationLog log = facts.local().log();
+        return log == null ? Trail.EMPTY : Trail.EMPTY.with(log, facts.self());
+    }
+
+    /** Needs a survey. */
+    static Fellows of(Facts facts) {
+        return of(facts, Objects.requireNonNull(facts.survey()));
+    }
+
+    /** A record that counts again can lead to further servers, and confirm further records. */
+    private static Fellows of(Facts facts, Survey all) {
+        Fellows fellows = new Fellows(facts, all);
+        Map<RaftPeer, Referral> replies = new LinkedHashMap<>(all.replies());
+        replies.replaceAll((server, reply) -> reply.with(fellows.restore(server.getId(), reply.record())));
+        return replies.equals(all.replies()) ? fellows : of(facts, new Survey(replies, all.silent()));
+    }
+
+    /** The replies of the fellows. They may include those of a server that the group has listed but never reached. */
+    Survey survey() {
+        return survey;
+    }
+
+    /** Returns true if a matching reply comes from a server that has certainly had this group. */
+    boolean testify(Predicate<Referral> statement) {
+        Set<RaftPeerId> running = Trail.ids(survey.only(members).servers(Referral::runsApplication));
+        return trail.witnesses().withEach(running).includeOneOf(survey.leadingTo(Trail.ids(survey.servers(statement))));
+    }
+
+    /** Returns the server's record with one doubted record less, or unchanged if the group confirms none. */
+    GroupRecord restore(RaftPeerId server, GroupRecord record) {
+        return record.doubted().stream()
+                .filter(doubted -> rememberRemoval(server, doubted.trail()))
+                .findFirst()
+                .map(record::restoring)
+                .orElse(record);
+    }
+
+    /** Returns true if this group knows a removal of {@code server} that is in that server's {@code own} trail. */
+    boolean rememberRemoval(RaftPeerId server, Trail own) {
+        return trail.sharesRemovalOf(server, own)
+                || testify(reply ->
+                        reply.hasCheckedRecord() && reply.record().trail().sharesRemovalOf(server, own));
+    }
+}
