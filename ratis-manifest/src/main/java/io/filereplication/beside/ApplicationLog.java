@@ -22,7 +22,6 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.raftlog.RaftLog;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The configurations of an application's group, as this server's log has them.
@@ -45,15 +44,19 @@ public record ApplicationLog(
         UNKNOWN
     }
 
-    /** {@code servers} are the voters and listeners, including the old ones during a change. */
-    public record Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers) {
-        boolean has(RaftPeerId server) {
-            return servers.stream().anyMatch(peer -> peer.getId().equals(server));
+    /**
+     * One configuration in the log.
+     *
+     * @param servers the voters and listeners, including the old ones during a change
+     * @param fingerprint is stored, so it must stay the same in all releases
+     */
+    public record Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers, int fingerprint) {
+        public Configuration(long index, List<RaftPeer> voters, List<RaftPeer> servers) {
+            this(index, voters, servers, (sortedIds(voters) + " of " + sortedIds(servers)).hashCode());
         }
 
-        /** Is stored, so it must stay the same in all releases. */
-        private int fingerprint() {
-            return (sortedIds(voters) + " of " + sortedIds(servers)).hashCode();
+        boolean has(RaftPeerId server) {
+            return servers.stream().anyMatch(peer -> peer.getId().equals(server));
         }
 
         private static String sortedIds(List<RaftPeer> peers) {
@@ -174,6 +177,11 @@ public record ApplicationLog(
         return !firstVoters().isEmpty() && configurations.stream().allMatch(each -> each.has(self));
     }
 
+    /** Returns true if the server has restarted, so that a snapshot may cover configurations that it has received. */
+    boolean mayHideMembership() {
+        return !isNew && !configurations.isEmpty() && firstVoters().isEmpty();
+    }
+
     /** Returns true if {@code self} was a member, was removed, and was added again. */
     boolean hasAddedAgain(RaftPeerId self) {
         return configurations.stream()
@@ -186,9 +194,8 @@ public record ApplicationLog(
     private NavigableMap<Long, Integer> changes() {
         NavigableMap<Long, Integer> changes = new TreeMap<>();
         for (Configuration each : configurations) {
-            int fingerprint = each.fingerprint();
-            if (changes.isEmpty() || changes.lastEntry().getValue() != fingerprint) {
-                changes.put(each.index(), fingerprint);
+            if (changes.isEmpty() || changes.lastEntry().getValue() != each.fingerprint()) {
+                changes.put(each.index(), each.fingerprint());
             }
         }
         return changes;
@@ -245,11 +252,24 @@ public record ApplicationLog(
 
     /** Returns true if this log adds {@code self} again, and does not contradict the {@code earlier} changes. */
     boolean mayContinue(NavigableMap<Long, Integer> earlier, RaftPeerId self) {
-        return hasAddedAgain(self) && match(earlier) != Match.DIFFERENT;
+        // The last earlier change may not have been committed, and the next leader then has it at another index.
+        return hasAddedAgain(self)
+                && (match(earlier) != Match.DIFFERENT
+                        || match(earlier.headMap(earlier.lastKey(), false)) == Match.SAME);
+    }
+
+    /**
+     * Returns false if this group may only have listed {@code self} before it has added that server again.
+     *
+     * @param holders that server, and the others that are known to have the same files
+     */
+    boolean hadReached(RaftPeerId self, NavigableMap<Long, Integer> earlier, Set<RaftPeerId> holders) {
+        return match(earlier) == Match.SAME
+                || new Witnesses(beforeAdditionOf(self).witnessesSince(-1)).includeOneOf(holders);
     }
 
     /** This log without the last addition of {@code self}, and without the configurations after that. */
-    ApplicationLog beforeAdditionOf(RaftPeerId self) {
+    private ApplicationLog beforeAdditionOf(RaftPeerId self) {
         int end = configurations.size() - 1;
         while (end > 0
                 && (configurations.get(end - 1).has(self)
@@ -269,14 +289,15 @@ public record ApplicationLog(
     }
 
     /** Returns true if the only membership of {@code self} ends with the voters that it knew before it had this log. */
-    boolean replaysRemovalOf(RaftPeerId self, @Nullable Set<RaftPeerId> knownVoters) {
+    boolean replaysRemovalOf(RaftPeerId self, Trail known) {
         return initial.voters().isEmpty()
+                && match(known.changes()) != Match.DIFFERENT
                 && !hasAddedAgain(self)
                 && configurations.stream()
                         .dropWhile(each -> !each.has(self))
                         .dropWhile(each -> each.has(self))
                         .limit(1)
-                        .anyMatch(each -> Trail.ids(each.voters()).equals(knownVoters));
+                        .anyMatch(each -> Trail.ids(each.voters()).equals(known.lastVoters()));
     }
 
     /**

@@ -5,9 +5,11 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.UUID;
 import java.util.function.Predicate;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Separates the present and former members of the application's group from the servers of earlier groups with its id.
@@ -71,10 +73,24 @@ final class Fellows {
         return trail.witnesses().withEach(running).includeOneOf(survey.leadingTo(Trail.ids(survey.servers(statement))));
     }
 
+    /** Returns true if a founder knows that this history is older than the group. */
+    boolean disown(@Nullable UUID history) {
+        return history != null && testify(reply -> reply.record().disowns(history) && hasSameBeginning(reply));
+    }
+
+    /** A founder of a later group with this id disowns the history too. */
+    private boolean hasSameBeginning(Referral reply) {
+        return reply.runsApplication()
+                || Objects.equals(
+                        trail.changes().get(0L),
+                        reply.record().trail().changes().get(0L));
+    }
+
     /** Returns the server's record with one doubted record less, or unchanged if the group confirms none. */
     GroupRecord restore(RaftPeerId server, GroupRecord record) {
         return record.doubted().stream()
-                .filter(doubted -> rememberRemoval(server, doubted.trail()))
+                .filter(doubted -> !record.origin().isUnchecked() && rememberRemoval(server, doubted.trail()))
+                .filter(doubted -> !doubted.isConfirmed() || !disown(doubted.history()))
                 .findFirst()
                 .map(record::restoring)
                 .orElse(record);

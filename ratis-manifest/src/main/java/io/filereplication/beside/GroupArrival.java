@@ -180,7 +180,8 @@ final class GroupArrival {
             return Optional.empty();
         }
         List<Referral> former = fellows.replies().entrySet().stream()
-                .filter(reply -> !members.all().contains(reply.getKey()) && refersBack(reply.getKey()))
+                .filter(reply -> !members.all().contains(reply.getKey())
+                        && (refersBack(reply.getKey()) || hasReturnedAlone(reply.getKey(), reply.getValue())))
                 .map(Map.Entry::getValue)
                 .toList();
         boolean expectsNone = !record.ownsFiles() || record.history() == null;
@@ -194,6 +195,12 @@ final class GroupArrival {
         Set<RaftPeerId> holders = new HashSet<>(Set.of(self));
         holders.addAll(Trail.ids(fellows.servers(reply -> own != null && own.equals(reply.history()))));
         return holders;
+    }
+
+    /** The only founder may have been killed before it stored anything of this log. */
+    private boolean hasReturnedAlone(RaftPeer server, Referral reply) {
+        return firstVoters().equals(List.of(server))
+                && Set.of(server.getId()).equals(reply.record().trail().lastVoters());
     }
 
     /** A former member may have had a later group with this id since. */
@@ -242,6 +249,10 @@ final class GroupArrival {
         return stored == LocalGroup.Stored.NOTHING ? new Step.Store(record.withoutFiles()) : join(reply -> false);
     }
 
+    private boolean isDisowned() {
+        return record.isConfirmed() && group.disown(record.history());
+    }
+
     private Step acceptRecord() {
         return new Step.Store(record.with(record.origin().checked()));
     }
@@ -255,6 +266,7 @@ final class GroupArrival {
         Set<RaftPeerId> living = Trail.ids(confirmed.all());
         if (!members.all().isEmpty()
                 || living.contains(self)
+                || isDisowned()
                 || fellows.only(living).stream().anyMatch(facts::isForeign)) {
             return false;
         }
@@ -318,7 +330,8 @@ final class GroupArrival {
                 .anyMatch(origin -> (origin.returns() || origin.hadReturned())
                         && record.trail().endsWith(origin.founders()));
         return log.mayContinue(record.trail().changes(), self)
-                && (hasMissedReturn || record.trail().hasTakenPartIn(log, self, holdersOfOwnHistory()))
+                && !isDisowned()
+                && (hasMissedReturn || log.hadReached(self, record.trail().changes(), holdersOfOwnHistory()))
                 && fellows.stream()
                         .filter(facts::isForeign)
                         .noneMatch(reply -> log.confirmsMoreOf(
@@ -346,6 +359,9 @@ final class GroupArrival {
     /** A configuration is committed by a majority, so only the true last voters can have one that agrees. */
     private Step countReturns() {
         Set<RaftPeerId> founders = record.origin().founders();
+        if (!firstVoters().isEmpty() && !founders.equals(Trail.ids(firstVoters()))) {
+            return new Step.Store(record.withoutReturn()); // This server joins, and has got the voters as its peers.
+        }
         int agreeing = founders.contains(self) ? 1 : 0;
         List<RaftPeer> undecided = new ArrayList<>(fellows.silent().keySet());
         for (Map.Entry<RaftPeer, Referral> each : fellows.replies().entrySet()) {
@@ -370,7 +386,16 @@ final class GroupArrival {
         }
         return 2 * (agreeing + undecided.size()) > founders.size()
                 ? waitFor("until " + Survey.names(undecided) + " can confirm that they return: add that group there")
-                : new Step.Store(record.withoutReturn());
+                : new Step.Store(afterFailedReturn(founders));
+    }
+
+    /** A founder that the new group has removed meanwhile no longer has the log that would show its mistake. */
+    private GroupRecord afterFailedReturn(Set<RaftPeerId> founders) {
+        boolean hasLeftNewGroup = founders.contains(self)
+                && !record.trail().endsWith(founders)
+                && fellows.stream()
+                        .anyMatch(reply -> reply.record().origin().founders().equals(founders));
+        return hasLeftNewGroup ? record.withoutClaims().ofEarlierGroup(self) : record.withoutReturn();
     }
 
     private boolean agreesToReturn(RaftPeerId server, Referral reply) {
@@ -457,14 +482,17 @@ final class GroupArrival {
         if (!isMember()) {
             // A file group that began with this server may need its vote, whatever the application has done since.
             return bootstrapsOf(fellows.stream()
-                            .filter(reply -> !reply.record().origin().isUnchecked()))
+                            .filter(reply -> !reply.record().origin().isUnchecked() && isOfThisGroup(reply)))
                     .filter(initial ->
                             initial.find(self) != null && !mayHideLog(initial) && !mayHideLog(facts.livingMembers()))
                     .findFirst()
                     .map(initial -> start(initial.all(), false))
                     .orElseGet(this::awaitMembership);
         }
-        boolean isInvited = facts.requests().contains(Facts.Request.INVITATION);
+        // An invitation can also come from the leader of an earlier group.
+        boolean isInvited = facts.requests().contains(Facts.Request.INVITATION)
+                && bootstrapsOf(fellows.only(Trail.ids(otherVoters())).stream())
+                        .noneMatch(initial -> initial.find(self) != null);
         if (isInvited && !isFounder() && stored == LocalGroup.Stored.NOTHING) {
             return awaitAddition();
         }
@@ -492,6 +520,16 @@ final class GroupArrival {
                 && reply.record().ownsFiles()
                 && reply.files() != null
                 && reply.files().mayHaveCommits();
+    }
+
+    /** A single founder is no witness, but its bootstrap is this group's if it has begun with the same founders. */
+    private boolean isOfThisGroup(Referral reply) {
+        Set<RaftPeerId> founders = firstVoters().isEmpty() ? record.origin().founders() : Trail.ids(firstVoters());
+        return reply.source() != Referral.Source.RECORD
+                || group.testify(reply::equals)
+                || (reply.record().history() == null
+                        && !founders.isEmpty()
+                        && founders.equals(reply.record().origin().founders()));
     }
 
     private static Stream<GroupMembers> bootstrapsOf(Stream<Referral> replies) {
@@ -532,14 +570,22 @@ final class GroupArrival {
     private Step bootstrap() {
         Optional<GroupMembers> begun = bootstrapsOf(otherVoters().stream().map(fellows.replies()::get))
                 .findFirst()
-                .or(() -> bootstrapsOf(fellows.stream())
-                        .filter(initial -> !isFounder() && initial.find(self) != null)
+                .or(() -> bootstrapsOf(fellows.stream().filter(this::isOfThisGroup))
+                        .filter(initial -> initial.find(self) != null)
                         .findFirst());
         if (begun.isPresent()) {
             return begun.get().find(self) != null
                     ? start(begun.get().all(), false)
                     : waitFor("for a leader, because a voter has bootstrapped their group with former members: start"
                             + " those with the plugin, or restart that voter");
+        }
+        // Two bootstraps with different voters could both get a majority.
+        List<RaftPeer> outdated = fellows.only(Trail.ids(otherVoters()))
+                .servers(reply -> reply.hasCheckedRecord()
+                        && isAboutToBootstrap(reply)
+                        && !reply.record().trail().endsWith(Trail.ids(members.voters())));
+        if (!outdated.isEmpty()) {
+            return waitFor("until " + outdated.get(0).getId() + " has bootstrapped their group");
         }
         // Each failed election would put a stack trace into the log of the members without the plugin.
         List<RaftPeer> without = fellows.servers(reply -> reply.source() == Referral.Source.NO_PLUGIN).stream()
@@ -557,10 +603,12 @@ final class GroupArrival {
 
     /** No voter has the files, but they may be on a former member, or about to begin on another server. */
     private Optional<String> obstacleAtFormerMembers() {
-        if (isFounder()) {
+        if (Trail.ids(members.listeners()).contains(self)) {
             // A listener gets the voters as its peers even if it joins later, so it only looks like a founder.
-            boolean isListener = Trail.ids(members.listeners()).contains(self);
-            return isListener ? Optional.of("until a voter has started them") : Optional.empty();
+            return Optional.of("until a voter has started them");
+        }
+        if (isFounder()) {
+            return Optional.empty();
         }
         Optional<RaftPeer> beginning = fellows.servers(GroupArrival::isAboutToBootstrap).stream()
                 .findFirst()

@@ -85,6 +85,15 @@ public record GroupRecord(
         return isConfirmed && !origin.isUnchecked();
     }
 
+    /** Returns true if this server had a log of that history when it founded a new group. */
+    boolean disowns(UUID other) {
+        boolean hasFounded = !origin.founders().isEmpty()
+                && trail.changes().containsKey(0L)
+                && !origin.returns()
+                && !origin.hadReturned();
+        return other.equals(history) && !isConfirmed && doubted.isEmpty() && hasFounded;
+    }
+
     GroupRecord in(State next) {
         return new GroupRecord(next, trail, history, isConfirmed, origin, doubted);
     }
@@ -180,8 +189,12 @@ public record GroupRecord(
 
     /** Adds everything that the log of the application's group shows. */
     GroupRecord updated(RaftPeerId self, @Nullable ApplicationLog log, boolean isRemoved) {
-        if (log == null || replays(self, log) || (isRemoved && !hasBecomeMember(self, log))) {
+        if (log == null || replays(self, log)) {
             return this;
+        }
+        if (isRemoved && !hasBecomeMember(self, log)) {
+            // If this server was a member after all, deleteFiles must not take the group for a deleted one.
+            return log.mayHideMembership() ? with(trail.withUncertain(log.fellowsOf(self, -1))) : this;
         }
         GroupRecord next = origin.isUndecided() ? checked(self, log, isRemoved) : this;
         if (next.origin.isUnchecked() && !isRemoved) {
@@ -203,9 +216,7 @@ public record GroupRecord(
     /** Returns false if the addition of this server may have been aborted, so that its log proves nothing. */
     private boolean hasBecomeMember(RaftPeerId self, ApplicationLog log) {
         if (origin.isUndecided()) {
-            return !log.configurations().isEmpty()
-                    && log.showsAdditionOf(self)
-                    && !log.replaysRemovalOf(self, trail.lastVoters());
+            return !log.configurations().isEmpty() && log.showsAdditionOf(self) && !log.replaysRemovalOf(self, trail);
         }
         return !log.isNew() || log.showsAdditionOf(self);
     }
@@ -227,8 +238,11 @@ public record GroupRecord(
                 return this; // A member asks the voters first.
             }
             boolean continues =
-                    trail.hasTakenPartIn(log, self, Set.of(self)) || trail.endsWith(Trail.ids(log.firstVoters()));
+                    log.hadReached(self, trail.changes(), Set.of(self)) || trail.endsWith(Trail.ids(log.firstVoters()));
             return continues ? with(origin.checked()) : ofEarlierGroup(self);
+        }
+        if (log.hasAlwaysHad(self) && Trail.ids(log.firstVoters()).contains(self)) {
+            return withoutClaims().ofEarlierGroup(self); // A founder has no doubt.
         }
         // A snapshot or a return can hide an earlier membership, so GroupArrival asks the other servers.
         return isConfirmed && !log.hasAlwaysHad(self) && !isRemoved ? this : ofEarlierGroup(self);

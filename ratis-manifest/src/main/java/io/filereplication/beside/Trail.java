@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * The servers that this server has seen in either group since it last was a settled member of both.
  *
  * @param index the log index of the oldest configuration of the application's group whose members still matter
- * @param former the servers that are known only from an earlier group with the same id
+ * @param former the servers that are known only from what may be an earlier group with the same id
  * @param lastVoters the last known voters of the application's group; null if release 0.7.0 or older has stored this
  * @param changes the fingerprints of the last changes of members that have led to those voters, by log index
  * @param witnesses the servers whose records this server trusts
@@ -81,6 +81,14 @@ record Trail(
         return with(servers.stream()
                 .filter(server -> !addresses.containsKey(server.getId()))
                 .toList());
+    }
+
+    /** Adds the unknown ones as {@link #former} servers, which each survey includes, but whose files do not count. */
+    Trail withUncertain(Collection<RaftPeer> servers) {
+        Map<RaftPeerId, Address> more = withNew(servers).addresses;
+        Set<RaftPeerId> uncertain = new HashSet<>(more.keySet());
+        current().forEach(uncertain::remove);
+        return new Trail(index, more, uncertain, lastVoters, changes, witnesses, removals);
     }
 
     /** Makes each of these servers a witness. */
@@ -161,16 +169,6 @@ record Trail(
         Map<RaftPeerId, Address> fewer = new LinkedHashMap<>(addresses);
         fewer.keySet().removeAll(former);
         return new Trail(index, fewer, Set.of(), lastVoters, changes, witnesses, removals);
-    }
-
-    /**
-     * Returns true if {@code log} has not only listed {@code self} before it has added that server again.
-     *
-     * @param holders this server, and the others that are known to have the same files
-     */
-    boolean hasTakenPartIn(ApplicationLog log, RaftPeerId self, Set<RaftPeerId> holders) {
-        Trail before = EMPTY.with(log.beforeAdditionOf(self), self);
-        return sharesRemovalOf(self, before) || before.witnesses.includeOneOf(holders);
     }
 
     /** Returns true if a group that begins with these voters is the deleted group on its last members. */

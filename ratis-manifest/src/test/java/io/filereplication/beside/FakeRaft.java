@@ -34,9 +34,12 @@ final class FakeRaft {
     private final Predicate<RaftPeer> mayClose;
 
     /** @param old the voters before a change that is under way, or none */
-    record Members(GroupMembers now, List<RaftPeer> old) {
-        List<RaftPeer> all() {
-            return Stream.concat(now.all().stream(), old.stream()).distinct().toList();
+    record Members(GroupMembers now, List<RaftPeer> old, List<RaftPeer> all) {
+        Members(GroupMembers now, List<RaftPeer> old) {
+            this(
+                    now,
+                    old,
+                    Stream.concat(now.all().stream(), old.stream()).distinct().toList());
         }
 
         boolean isQuorum(Predicate<RaftPeer> agrees) {
@@ -55,6 +58,7 @@ final class FakeRaft {
         final long index;
         final Members members;
         final long membersIndex;
+        final ApplicationLog.Configuration configuration;
         final @Nullable UUID history;
         final Set<Integer> files;
 
@@ -69,6 +73,9 @@ final class FakeRaft {
             this.index = previous == null ? 0 : previous.index + 1;
             this.members = members != null ? members : Objects.requireNonNull(previous).members;
             this.membersIndex = members != null ? index : previous.membersIndex;
+            this.configuration = members != null
+                    ? new ApplicationLog.Configuration(index, members.now().voters(), members.all())
+                    : previous.configuration;
             this.history = history;
             this.files = files;
         }
@@ -98,6 +105,12 @@ final class FakeRaft {
         /** The entries before this index are in a snapshot. */
         long start;
 
+        private boolean hasReachedLeader;
+
+        boolean isReplaying() {
+            return last != null && last.term < term && !hasReachedLeader;
+        }
+
         @Nullable
         UUID history() {
             return committed == null ? null : committed.history;
@@ -116,6 +129,8 @@ final class FakeRaft {
         Predicate<Member> acceptsFirst = any -> true;
         /** True if the member neither campaigns nor votes while its log is empty. */
         boolean abstains;
+        /** True if the member does not elect itself during its first replay, as with {@code FirstReplay}. */
+        boolean guardsReplay;
 
         boolean isPaused;
         boolean isClosed;
@@ -125,9 +140,6 @@ final class FakeRaft {
         Member leader;
 
         private final boolean hadMembers;
-        /** True if the member has started without a log and as no member, and no leader has added it since. */
-        private boolean isStarting;
-
         private long heardMillis = time.millis();
         private @Nullable GroupMembers staged;
         private long stagedMillis;
@@ -140,7 +152,6 @@ final class FakeRaft {
             this.initial = initial;
             this.hadMembers = log.committed != null;
             this.knownFrom = log.start;
-            this.isStarting = !members().all().contains(self) && log.last == null;
         }
 
         Members members() {
@@ -185,8 +196,7 @@ final class FakeRaft {
         ApplicationLog applicationLog(boolean isNew) {
             Deque<ApplicationLog.Configuration> configurations = new ArrayDeque<>();
             for (Entry entry = log.last; entry != null; entry = entry.at(entry.membersIndex).previous) {
-                configurations.addFirst(new ApplicationLog.Configuration(
-                        entry.membersIndex, entry.members.now().voters(), entry.members.all()));
+                configurations.addFirst(entry.configuration);
                 if (entry.membersIndex <= knownFrom) {
                     break;
                 }
@@ -205,6 +215,7 @@ final class FakeRaft {
 
         void append(@Nullable Members next, @Nullable UUID history, Set<Integer> files) {
             log.last = new Entry(log.last, log.term, next, history, files);
+            log.hasReachedLeader = true;
         }
 
         private void append(Members next) {
@@ -243,7 +254,7 @@ final class FakeRaft {
                     .map(members::get)
                     .filter(voter -> voter != null && voter.grantsVote(this))
                     .toList();
-            if (!isStarting
+            if (!(guardsReplay && log.isReplaying() && voters.isQuorum(self::equals))
                     && !voters.now().listeners().contains(self)
                     && (voters.all().contains(self) || !hasCommittedMembers())
                     && grantsVote(this)
@@ -294,7 +305,6 @@ final class FakeRaft {
             Entry newest = Objects.requireNonNull(sender.log.last);
             stepDown();
             leader = sender;
-            isStarting &= !sender.members().all().contains(self);
             heardMillis = time.millis();
             log.term = sender.log.term;
             long next = log.last != null && newest.contains(log.last) ? log.last.index + 1 : 0;
@@ -304,6 +314,7 @@ final class FakeRaft {
             }
             long first = Math.max(Math.max(next, log.start), log.committed == null ? 0 : log.committed.index);
             log.last = newest.at(getsAll || random.nextInt(4) > 0 ? newest.index : first);
+            log.hasReachedLeader |= log.last.term == log.term;
             if (sender.log.committed != null
                     && (log.committed == null || log.committed.index < sender.log.committed.index)) {
                 log.committed = sender.log.committed.at(log.last.index);

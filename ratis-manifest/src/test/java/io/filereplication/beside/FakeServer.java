@@ -130,6 +130,7 @@ final class FakeServer {
 
     private FakeRaft.Member startFiles(GroupMembers members) {
         FakeRaft.Member files = cluster.files.start(peer, filesLog, members);
+        files.guardsReplay = true;
         GroupOwner running = owner;
         files.acceptsFirst = leader -> running.summary(FakeCluster.ID)
                 .acceptsLog(

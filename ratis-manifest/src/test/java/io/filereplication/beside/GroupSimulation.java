@@ -32,7 +32,7 @@ final class GroupSimulation {
     private final boolean waitsAtClose;
     /** True if the program often tries to undo a move, and gives up while the former member replays the log. */
     private final boolean abortsReplays;
-    /** True if a new group often removes one of its three first voters, which the program has not reached. */
+    /** True if a new group often removes some of its first members, which the program has not reached. */
     private final boolean missesFounders;
     /** True if the servers often get no referrals for a while, so that the group moves far ahead of its files. */
     private final boolean outrunsFiles;
@@ -150,7 +150,7 @@ final class GroupSimulation {
         await("the calls of deleteFiles end", () -> deletions.stream().allMatch(CompletableFuture::isDone));
         List<RaftPeer> voters = new ArrayList<>(
                 servers(any -> true).stream().map(server -> server.peer).toList());
-        for (int size = 1 + random.nextInt(3); voters.size() > size; ) {
+        for (int size = 1 + random.nextInt(missesFounders ? 5 : 3); voters.size() > size; ) {
             voters.remove(random.nextInt(voters.size()));
         }
         if (earlier.contains(Set.copyOf(voters))) {
@@ -166,10 +166,16 @@ final class GroupSimulation {
         cluster.allowed = new HashSet<>();
         cluster.hasLostFiles = false;
         hasSnapshot = false;
-        hasMissedFounder = missesFounders && members.voters().size() == 3 && random.nextInt(4) > 0;
-        addTo(
-                members,
-                hasMissedFounder ? members.without(oneOf(members.voters()).getId()) : members);
+        hasMissedFounder = missesFounders && members.voters().size() >= 3 && random.nextInt(4) > 0;
+        addTo(members, hasMissedFounder ? withoutMinority(members) : members);
+    }
+
+    private GroupMembers withoutMinority(GroupMembers members) {
+        GroupMembers reached = members;
+        while (2 * (reached.voters().size() - 1) > members.voters().size()) {
+            reached = reached.without(oneOf(reached.all()).getId());
+        }
+        return reached;
     }
 
     private void addAgain() {
