@@ -12,7 +12,7 @@ public interface StateMachineObserver {
     /** Ignores all events. */
     StateMachineObserver NONE = new StateMachineObserver() {};
 
-    /** The state machine has loaded the data on disk. The later log entries will be applied next. */
+    /** The state machine has loaded the data on disk, and Ratis opens the log next. May wait for the disk. */
     default void initialized(long appliedIndex) {}
 
     /**
@@ -38,8 +38,8 @@ public interface StateMachineObserver {
     default void logFailed(Throwable cause) {}
 
     /**
-     * The group is being removed from this server. Unlike the other methods, this one may wait for the disk, and its
-     * exception keeps Ratis from deleting the group's directory.
+     * The group is being removed from this server. This method may wait for the disk, and its exception keeps Ratis
+     * from deleting the group's directory.
      */
     default void groupRemoved() {}
 }

@@ -209,6 +209,35 @@ final class LocalLog {
         return !configuration.getAllPeers().isEmpty() && !hasOtherVoters(configuration);
     }
 
+    /**
+     * Returns true if this node could elect itself, although the current term is another node's. Only meaningful during
+     * the {@link FirstReplay}.
+     */
+    boolean hasOutdatedSoleVote() throws IOException {
+        RaftConfiguration configuration = division.getRaftConf();
+        // Ratis also elects an only voter that is adding a second one ("single mode").
+        boolean isAddingSecondVoter = configuration.getAllPeers().size() == 2
+                && configuration.getCurrentPeers().size() == 2
+                && configuration.getPreviousPeers().stream()
+                        .map(RaftIds::nodeId)
+                        .toList()
+                        .equals(List.of(self));
+        RaftStorageMetadata metadata =
+                division.getRaftStorage().getMetadataFile().getMetadata();
+        return !division.getId().equals(metadata.getVotedFor())
+                && (isAddingSecondVoter || (isOnlyVoter() && !hasFlushedCurrentTerm()));
+    }
+
+    /** Returns true if the disk has the newest configuration, and an entry or a snapshot of the current term. */
+    boolean hasFlushedCurrentTerm() {
+        SnapshotInfo snapshot = division.getStateMachine().getLatestSnapshot();
+        TermIndex flushed = unlessClosed(() -> log.getTermIndex(log.getFlushIndex()));
+        return Stream.of(flushed, snapshot == null ? null : snapshot.getTermIndex())
+                .anyMatch(entry -> entry != null
+                        && entry.getTerm() == division.getInfo().getCurrentTerm()
+                        && entry.getIndex() >= configurationIndex());
+    }
+
     private boolean hasOtherVoters(RaftConfiguration configuration) {
         return configuration.getAllPeers().stream()
                 .anyMatch(peer -> !peer.getId().equals(division.getId()));

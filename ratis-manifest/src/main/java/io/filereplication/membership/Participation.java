@@ -57,9 +57,9 @@ import org.slf4j.LoggerFactory;
  *       check.
  * </ol>
  *
- * <p>Thread-safe, and never waits for a disk or a peer. Because of the last invariant, the calling thread runs a
- * transition itself, in {@link #update}. A serial executor would leave a window in which Ratis's threads read an
- * outdated right to vote, and would end before the server does.
+ * <p>Thread-safe. Only {@link #beforeLogOpens} waits for a disk, and nothing waits for a peer. Because of the last
+ * invariant, the calling thread runs a transition itself, in {@link #update}. A serial executor would leave a window in
+ * which Ratis's threads read an outdated right to vote, and would end before the server does.
  */
 public final class Participation implements ManifestListener, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Participation.class);
@@ -86,6 +86,8 @@ public final class Participation implements ManifestListener, AutoCloseable {
 
     private final Runnable recordSoon;
     private final Runnable syncSoon;
+    private final FirstReplay replay = new FirstReplay();
+    private final Runnable checkReplaySoon;
 
     /**
      * True once a member has reported the history of a manifest, which shows that the group's log does not belong to a
@@ -168,6 +170,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
         this.peers = new LogIdentity(self, new OwnLog(), known, clients, host.time(), isOfApplication);
         this.recordSoon = coalescingTrigger(this::record, host.time());
         this.syncSoon = coalescingTrigger(witness::sync, host.time());
+        this.checkReplaySoon = coalescingTrigger(this::checkReplay, host.time());
     }
 
     /**
@@ -394,6 +397,7 @@ public final class Participation implements ManifestListener, AutoCloseable {
             return Optional.of(self + " has lost its log, and must not vote again");
         }
         if (rpc.type() == Rpc.Type.REPLICATION) {
+            replay.pause();
             return now.is(Kind.WAITING)
                             || (now.is(Kind.ABSENT) && sender.members().contains(self))
                     ? Optional.of(self + " has an empty log, and does not know yet if it has lost one")
@@ -432,6 +436,33 @@ public final class Participation implements ManifestListener, AutoCloseable {
         // leader of a new group, which the application must be able to bootstrap.
         boolean isNew = !managesMembers && now.is(Kind.RECOVERING) && log != null && log.isEmpty();
         return !now.is(Kind.VOTING) && !isNew;
+    }
+
+    // The first replay of the log.
+
+    /** Call this while Ratis initializes the state machine of a file group. Blocks. */
+    public void beforeLogOpens(RaftServer.Division division) {
+        try {
+            replay.start(division);
+        } catch (IOException e) {
+            host.log().failure(LOG, "cannot record that its log is incomplete: {}", Reasons.of(e));
+        }
+    }
+
+    /** Returns true while only {@link FirstReplay} may resume the elections. */
+    public boolean isReplaying() {
+        return replay.isActive();
+    }
+
+    private void checkReplay() {
+        LocalLog log = state.log();
+        try {
+            if (log != null) {
+                replay.check(log, host.isEstablished().getAsBoolean());
+            }
+        } catch (IOException e) {
+            host.log().failure(LOG, "cannot record that its log has caught up: {}", Reasons.of(e));
+        }
     }
 
     // Periodic polling of the members.
@@ -506,6 +537,9 @@ public final class Participation implements ManifestListener, AutoCloseable {
     /** Records the log's position soon. Does no I/O, so the apply thread may call this. */
     void logChanged() {
         recordSoon.run();
+        if (replay.isActive()) {
+            checkReplaySoon.run();
+        }
     }
 
     @Override

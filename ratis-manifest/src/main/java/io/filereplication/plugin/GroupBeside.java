@@ -144,10 +144,13 @@ final class GroupBeside {
                 .toList();
     }
 
-    void resumeElections() throws IOException {
+    /** During the first replay of the log, the elections resume only once the configuration is safe. */
+    void resumeElections(boolean isReplaying) throws IOException {
         RaftServer server = Objects.requireNonNull(context.server().started());
-        requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newResume(
-                ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
+        if (!isReplaying) {
+            requireSuccess(server.leaderElectionManagement(LeaderElectionManagementRequest.newResume(
+                    ClientId.randomId(), server.getId(), id, CallId.getAndIncrement())));
+        }
         isPaused = false;
     }
 

@@ -35,6 +35,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.server.RaftServer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -318,6 +319,13 @@ final class GroupParts implements AutoCloseable {
 
         Observer(Runnable onRemoved) {
             this.onRemoved = onRemoved;
+        }
+
+        @Override
+        public void initialized(long appliedIndex) {
+            RaftServer server = stateMachine().getServer().join();
+            Optional.ofNullable(LocalServer.division(server, settings().group()))
+                    .ifPresent(raft.participation::beforeLogOpens);
         }
 
         @Override

@@ -341,7 +341,8 @@ final class HostedGroup implements LocalGroup {
 
     @Override
     public void resumeElections() throws IOException {
-        beside().resumeElections();
+        GroupParts parts = table.find(directories.id());
+        beside().resumeElections(parts == null || parts.participation().isReplaying());
     }
 
     @Override

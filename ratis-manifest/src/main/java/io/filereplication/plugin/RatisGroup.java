@@ -162,7 +162,11 @@ final class RatisGroup implements MemberChange.Group {
                     "The node at " + joining.getAddress() + " is " + self + ", not " + joining.getId()
                             + ": correct the id or the address");
         }
-        if (GroupMembers.of(info).voters().equals(List.of(joining))) {
+        boolean hasLog =
+                info.getLogInfoProto().hasLastEntry() || info.getLogInfoProto().hasLastSnapshot();
+        // A former only voter may have the beginning of this group's log. HistoryGuard protects any other log.
+        boolean mayBeReplaying = hasLog && info.getRoleInfoProto().getRole() != RaftPeerRole.LEADER;
+        if (!mayBeReplaying && GroupMembers.of(info).voters().equals(List.of(joining))) {
             throw rejected(
                     Kind.NOT_READY,
                     Code.NOT_A_MEMBER.problem(
@@ -171,9 +175,7 @@ final class RatisGroup implements MemberChange.Group {
         }
         // The role of a node with a log is that of an old configuration, and says nothing about its settings.
         boolean isListener = info.getRoleInfoProto().getRole() == RaftPeerRole.LISTENER;
-        if (!info.getLogInfoProto().hasLastEntry()
-                && !info.getLogInfoProto().hasLastSnapshot()
-                && isListener != RaftIds.isListener(joining)) {
+        if (!hasLog && isListener != RaftIds.isListener(joining)) {
             throw rejected(
                     Kind.INVALID,
                     Code.ROLE_DIFFERS

@@ -180,7 +180,17 @@ public final class PrivateAccess {
             method("LeaderStateImpl", "checkAndUpdateConfiguration", void.class),
             method("util.ConcurrentUtils", "shutdownAndWait", void.class, ExecutorService.class));
 
+    private static final PrivateAccess ELECTION_PAUSE = new PrivateAccess(
+            "a former only voter that joins again without its log may elect itself, and split the group",
+            "give such a server a new id",
+            field("RaftServerImpl", "role", Object.class),
+            field("RoleInfo", "pauseLeaderElection", AtomicBoolean.class),
+            field("RoleInfo", "leaderElection", AtomicReference.class),
+            method("RaftServerImpl", "setRole", void.class, RaftPeerRole.class, Object.class),
+            method("RaftServerImpl", "changeToCandidate", void.class, boolean.class));
+
     private static final List<PrivateAccess> ALL = List.of(
+            ELECTION_PAUSE,
             LISTENER_STAGING,
             LISTENER_ROLE,
             INITIAL_PEERS,
@@ -273,6 +283,24 @@ public final class PrivateAccess {
                 .map(access -> access.problem.get())
                 .filter(Objects::nonNull)
                 .toList();
+    }
+
+    /**
+     * Pauses or resumes a group's elections. Ratis's own request fails until the group runs, and never starts the
+     * election of a server that has become a candidate during the pause. Returns true on success.
+     *
+     * <p>A pause never blocks. To resume a running group, the caller must hold the lock of {@code division}.
+     */
+    public static boolean setElectionsPaused(RaftServer.Division division, boolean isPaused) {
+        return ELECTION_PAUSE.use(division, ratis -> {
+            Object role = ratis.call(division, "role");
+            ((AtomicBoolean) ratis.call(role, "pauseLeaderElection")).set(isPaused);
+            var election = (AtomicReference<?>) ratis.call(role, "leaderElection");
+            if (!isPaused && division.getInfo().isCandidate() && election.get() == null) {
+                var unused = ratis.call(division, "setRole", RaftPeerRole.FOLLOWER, "resumed elections");
+                unused = ratis.call(division, "changeToCandidate", false);
+            }
+        });
     }
 
     /** Returns false if the workaround was off already. */
