@@ -37,6 +37,11 @@ public record ApplicationLog(
     /** Limits the size of a record. */
     private static final int MAX_CHANGES = 32;
 
+    /** Ratis can get its first entry after the configurations were read. */
+    public ApplicationLog {
+        isCaughtUp = isCaughtUp && !configurations.isEmpty();
+    }
+
     /** A log has no identity, so another group with the same changes at the same indexes looks the same. */
     private enum Match {
         SAME,

@@ -19,6 +19,7 @@ import org.jspecify.annotations.Nullable;
  * same removal. Each server also applies this rule to the replies of the others, so nobody bootstraps too early.
  */
 final class Fellows {
+    private final GroupRecord own;
     private final Set<RaftPeerId> members;
     /** The part of this server's knowledge that is certainly about the group. */
     private final Trail trail;
@@ -27,6 +28,7 @@ final class Fellows {
 
     private Fellows(Facts facts, Survey all) {
         GroupRecord.Origin origin = facts.record().origin();
+        this.own = facts.record();
         this.members = Trail.ids(facts.livingMembers().all());
         this.trail = origin.isUnchecked() ? trailOfLog(facts) : facts.record().trail();
 
@@ -75,7 +77,9 @@ final class Fellows {
 
     /** Returns true if a founder knows that this history is older than the group. */
     boolean disown(@Nullable UUID history) {
-        return history != null && testify(reply -> reply.record().disowns(history) && hasSameBeginning(reply));
+        return history != null
+                && (own.disowns(history)
+                        || testify(reply -> reply.record().disowns(history) && hasSameBeginning(reply)));
     }
 
     /** A founder of a later group with this id disowns the history too. */
@@ -96,10 +100,10 @@ final class Fellows {
                 .orElse(record);
     }
 
-    /** Returns true if this group knows a removal of {@code server} that is in that server's {@code own} trail. */
-    boolean rememberRemoval(RaftPeerId server, Trail own) {
-        return trail.sharesRemovalOf(server, own)
+    /** Returns true if this group knows a removal of {@code server} that is in that server's {@code claimed} trail. */
+    boolean rememberRemoval(RaftPeerId server, Trail claimed) {
+        return trail.sharesRemovalOf(server, claimed)
                 || testify(reply ->
-                        reply.hasCheckedRecord() && reply.record().trail().sharesRemovalOf(server, own));
+                        reply.hasCheckedRecord() && reply.record().trail().sharesRemovalOf(server, claimed));
     }
 }

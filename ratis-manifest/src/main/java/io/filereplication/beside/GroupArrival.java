@@ -22,10 +22,10 @@ import org.jspecify.annotations.Nullable;
  *
  * <ol>
  *   <li>Its own record is about this group, because the group has kept its log here, or replays that log and adds this
- *       server again.
+ *       server again, or its {@link Fellows} remember the removal of this server.
  *   <li>The file group has this server as a voter, or the application's group knows it as a former member, and no
  *       member knows another history.
- *   <li>A member of the group knows the history, or else a former member does.
+ *   <li>A member of the group knows the history, or else a former member does, and the {@link Witnesses} lead to it.
  *   <li>A majority of the founders reports that the group was deleted on exactly these voters. Its files then return.
  *   <li>Nobody has files, so the voters bootstrap a new history. A silent voter may have the only log, so a bootstrap
  *       awaits it without a timeout. A server that has joined needs the replies of all former members too.
@@ -626,13 +626,16 @@ final class GroupArrival {
         if (having.isEmpty() && (isComplete || !record.origin().hasJoined())) {
             return Optional.empty();
         }
+        boolean isCertain = group.testify(fellows.only(Trail.ids(having)).replies()::containsValue);
         return Optional.of("until they add this node"
                 + (record.origin().hasJoined()
                         ? ", which first started without peers, or with peers that have left"
                         : "")
-                + (having.isEmpty() ? ". No voter of that group has them" : ". They are on " + Survey.names(having))
+                + (having.isEmpty()
+                        ? ". No voter of that group has them"
+                        : (isCertain ? ". They are on " : ". They may be on ") + Survey.names(having))
                 + ", so keep that group's former members running. " + CALL_ADD
-                + (having.isEmpty() ? ". If there never were files, call allowBootstrap() on one voter" : ""));
+                + (isCertain ? "" : ". If there never were files, call allowBootstrap() on one voter"));
     }
 
     private static boolean isAboutToBootstrap(Referral reply) {

@@ -6,7 +6,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.UUID;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -14,6 +13,7 @@ import org.apache.ratis.server.RaftServerConfigKeys;
 import org.apache.ratis.server.raftlog.RaftLog;
 import org.apache.ratis.server.raftlog.RaftLogIOException;
 import org.apache.ratis.server.raftlog.segmented.LogSegmentPath;
+import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -51,7 +51,12 @@ public final class LogHistory {
         return history;
     }
 
-    /** Returns the history of a Raft directory that no server has open, or null. Skips damaged files. Blocks. */
+    /**
+     * Returns the history of a Raft directory that no server has open, or null. Skips damaged files. Blocks.
+     *
+     * <p>A first session counts only if another entry of the manifest follows, because the next leader may have
+     * replaced it.
+     */
     public static @Nullable UUID inDirectory(Path directory, RaftProperties ofServer) throws IOException {
         for (Path place : RaftDirectory.snapshotPlaces(directory)) {
             for (Path file : RaftDirectory.list(place, "snapshot.*")) {
@@ -62,16 +67,19 @@ public final class LogHistory {
             }
         }
         // Only the first session has no predecessor in the whole log, so the search must begin at its start.
-        List<UUID> found = new ArrayList<>();
+        List<ByteString> found = new ArrayList<>();
         long next = 0;
-        while (found.isEmpty() && next >= 0 && next < MAX_ENTRIES) {
+        while (found.size() < 2 && next >= 0 && next < MAX_ENTRIES) {
             next = readSegment(directory, next, ofServer, found);
         }
-        return found.isEmpty() ? null : found.get(0);
+        return found.size() < 2 ? null : LogEntries.beginning(found.get(0));
     }
 
-    /** Adds the sessions of the segment that begins at {@code first}. Returns the index of the next one, or -1. */
-    private static long readSegment(Path directory, long first, RaftProperties ofServer, List<UUID> sessions)
+    /**
+     * Collects the first session and the entry after it from the segment that begins at {@code first}. Returns the
+     * index of the next segment, or -1.
+     */
+    private static long readSegment(Path directory, long first, RaftProperties ofServer, List<ByteString> found)
             throws IOException {
         String glob = "log_{inprogress_" + first + "," + first + "-*}";
         for (Path file : RaftDirectory.list(directory.resolve("current"), glob)) {
@@ -81,12 +89,12 @@ public final class LogHistory {
                 continue;
             }
             try {
-                LogSegments.read(
-                        segment,
-                        RaftServerConfigKeys.Log.Appender.bufferByteLimit(ofServer),
-                        entry -> Optional.ofNullable(LogEntries.beginning(
-                                        entry.getStateMachineLogEntry().getLogData()))
-                                .ifPresent(sessions::add));
+                LogSegments.read(segment, RaftServerConfigKeys.Log.Appender.bufferByteLimit(ofServer), entry -> {
+                    ByteString data = entry.getStateMachineLogEntry().getLogData();
+                    if (found.isEmpty() ? LogEntries.beginning(data) != null : found.size() == 1 && !data.isEmpty()) {
+                        found.add(data);
+                    }
+                });
             } catch (IOException | IllegalStateException damaged) {
                 return -1;
             }

@@ -107,6 +107,10 @@ final class FakeRaft {
 
         private boolean hasReachedLeader;
 
+        /**
+         * Such a log does not elect its own server. Ratis ensures that until a restart, and {@code FirstReplay} always
+         * does for the files.
+         */
         boolean isReplaying() {
             return last != null && last.term < term && !hasReachedLeader;
         }
@@ -129,8 +133,6 @@ final class FakeRaft {
         Predicate<Member> acceptsFirst = any -> true;
         /** True if the member neither campaigns nor votes while its log is empty. */
         boolean abstains;
-        /** True if the member does not elect itself during its first replay, as with {@code FirstReplay}. */
-        boolean guardsReplay;
 
         boolean isPaused;
         boolean isClosed;
@@ -254,7 +256,7 @@ final class FakeRaft {
                     .map(members::get)
                     .filter(voter -> voter != null && voter.grantsVote(this))
                     .toList();
-            if (!(guardsReplay && log.isReplaying() && voters.isQuorum(self::equals))
+            if (!(log.isReplaying() && voters.isQuorum(self::equals))
                     && !voters.now().listeners().contains(self)
                     && (voters.all().contains(self) || !hasCommittedMembers())
                     && grantsVote(this)

@@ -130,7 +130,6 @@ final class FakeServer {
 
     private FakeRaft.Member startFiles(GroupMembers members) {
         FakeRaft.Member files = cluster.files.start(peer, filesLog, members);
-        files.guardsReplay = true;
         GroupOwner running = owner;
         files.acceptsFirst = leader -> running.summary(FakeCluster.ID)
                 .acceptsLog(
@@ -174,9 +173,13 @@ final class FakeServer {
     }
 
     private GroupRecord withHistoryOfLog() {
-        return stored.history() != null || filesLog == null || filesLog.last == null || files() != null
-                ? stored
-                : stored.withHistory(filesLog.last.history);
+        if (stored.history() != null || filesLog == null || filesLog.last == null || files() != null) {
+            return stored;
+        }
+        // The other members open their sessions once the first one is committed.
+        boolean hasSecondEntry = !filesLog.last.files.isEmpty()
+                || (filesLog.history() != null && filesLog.last.members.all().size() > 1);
+        return hasSecondEntry ? stored.withHistory(filesLog.last.history) : stored;
     }
 
     @Override

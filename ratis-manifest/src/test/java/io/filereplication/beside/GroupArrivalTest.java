@@ -141,6 +141,29 @@ class GroupArrivalTest {
     }
 
     @Test
+    void aFounderStaysOneIfItsFirstEntryArrivesDuringAnInspection() {
+        ApplicationLog torn = new ApplicationLog(true, ALL, List.of(), true);
+
+        GroupRecord record = GroupRecord.NONE.onNewLog(true).updated(N1.getId(), torn, false);
+
+        assertThat(record.origin().hasJoined()).isFalse();
+    }
+
+    @Test
+    void aRecordWithoutWitnessesTrustsAllServersOfItsGroup() throws IOException {
+        GroupRecord record = RecordFormat.parse("""
+                state=SERVING
+                index=-1
+                confirmed=false
+                address.n1=
+                address.n2=
+                former.n2=
+                """);
+
+        assertThat(record.trail().witnesses().sets()).containsExactly(Set.of(N1.getId()));
+    }
+
+    @Test
     void theLeaderOfAnEarlierGroupDoesNotReleaseAVoterOfABootstrap() {
         Referral.View leading = new Referral.View(voters(N3), true, List.of(), true);
         Referral earlier =

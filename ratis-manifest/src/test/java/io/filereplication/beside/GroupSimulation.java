@@ -242,9 +242,12 @@ final class GroupSimulation {
             cluster.application.sendPartOfLog(oneOf(cluster.layout.voters()), server.peer);
         }
         cluster.time.pass(Duration.ofMillis(random.nextInt(500)));
+        remove(server, random.nextBoolean());
         // At its next start, a server that is the only voter of its log would split the program's own group.
-        FakeRaft.Entry end = server.applicationLog.last;
-        remove(server, random.nextBoolean() && (end == null || !end.members.isQuorum(server.peer::equals)));
+        FakeRaft.Entry end = server.applicationLog == null ? null : server.applicationLog.last;
+        if (end != null && end.members.isQuorum(server.peer::equals)) {
+            server.applicationLog = null;
+        }
         if (random.nextBoolean()) {
             server.stop();
             server.start();

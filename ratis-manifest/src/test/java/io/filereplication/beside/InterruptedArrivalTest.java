@@ -266,7 +266,7 @@ class InterruptedArrivalTest {
         }
         createWithoutReachingN1();
         if (getsSnapshot) {
-            Stream.of(n2, n3).map(server -> server.applicationLog).forEach(log -> log.start = log.committed.index);
+            takeSnapshot(n2, n3);
         }
 
         add(n1, voters());
@@ -623,6 +623,120 @@ class InterruptedArrivalTest {
     }
 
     @Test
+    void aServerThatJoinsThroughASnapshotBringsNoEarlierFilesToAFounderThatWasKilled() {
+        leaveEarlierFilesOnN1(1, false);
+        stalled.add(n2.peer.getId());
+        create(n2);
+        restart(n2);
+        configure(n2);
+        cluster.time.pass(Duration.ofSeconds(5));
+        takeSnapshot(n2);
+        add(n1, voters());
+        configure(n1, n2);
+        n2.isCutOff = true;
+        stalled.clear();
+        cluster.time.pass(Duration.ofSeconds(10));
+        resume(n2);
+
+        assertServesGroup(n1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void theOnlyCopyIsUsedIfItsServerJoinsAgainThroughASnapshot(boolean hasReturned) {
+        create(n1);
+        assertServesGroup(n1);
+        moveWithoutFiles(n1, n2);
+        if (hasReturned) {
+            remove(n2);
+            create(n2);
+        }
+        add(n3, voters());
+        n3.isCutOff = true;
+        configure(n2, n3);
+        takeSnapshot(n2, n3);
+
+        add(n1, voters());
+        configure(n1, n2, n3);
+        resume(n2, n3);
+
+        assertServesGroup(n3);
+    }
+
+    @Test
+    void filesReturnIfALastVoterStillHasTheLogOfAnEarlierGroup() {
+        leaveEarlierFilesOnN1(1, false);
+        create(n2);
+        assertServesGroup(n2);
+        n1.isCutOff = true;
+        add(n1, voters());
+        configure(n1, n2);
+        Stream.of(n1, n2).forEach(this::remove);
+
+        create(n1, n2);
+        resume(n1);
+
+        assertServesGroup(n1);
+    }
+
+    @Test
+    void filesReturnIfALastVoterIsAddedAgainBeforeTheOtherOneHasItsReply() {
+        create(n1);
+        assertServesGroup(n1);
+        Stream.of(n1, n2).forEach(server -> server.isCutOff = true);
+        add(n2, voters());
+        configure(n1, n2);
+        Stream.of(n1, n2).forEach(this::remove);
+
+        create(n1, n2);
+        configure(n1);
+        remove(n2);
+        add(n2, voters());
+        configure(n1, n2);
+        resume(n1, n2);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void aGroupThatReturnsBeforeItHasFilesDoesNotAdoptThoseOfAFounderThatItNeverReached() {
+        leaveEarlierFilesOnN1(2, false);
+        Stream.of(n2, n3).forEach(server -> server.isCutOff = true);
+        createWithoutReachingN1();
+        Stream.of(n2, n3).forEach(this::remove);
+
+        create(n2, n3);
+        resume(n2, n3);
+        cluster.time.pass(Duration.ofSeconds(10));
+        n2.owner.allowBootstrap(FakeCluster.ID);
+
+        assertServesGroup(n2);
+    }
+
+    @Test
+    void deleteFilesFindsTheGroupAlthoughASnapshotCoversTheWholeMembership() {
+        create(n1);
+        assertServesGroup(n1);
+        delete(n1);
+        stalled.add(n1.peer.getId());
+        n2.isCutOff = true;
+        create(n1);
+        add(n2, voters());
+        configure(n2);
+        takeSnapshot(n1);
+        restart(n1);
+        remove(n1);
+        stalled.clear();
+
+        CompletableFuture<Optional<String>> reasonToKeep = n1.owner.delete(n1.new Group(false), false, () -> true);
+
+        await(reasonToKeep::isDone);
+        assertThat(reasonToKeep.join()).get().asString().contains("still on n2");
+        resume(n2);
+        assertServesGroup(n2);
+    }
+
+    @Test
     void aServerThatIsClosedRightAfterItsStartWaitsForItsFiles() {
         create(n1);
         assertServesGroup(n1);
@@ -778,6 +892,10 @@ class InterruptedArrivalTest {
         FakeRaft.Log directory = server.applicationLog;
         remove(server);
         server.applicationLog = directory;
+    }
+
+    private static void takeSnapshot(FakeServer... servers) {
+        Stream.of(servers).map(server -> server.applicationLog).forEach(log -> log.start = log.committed.index);
     }
 
     private static boolean hasHistoryEntry(FakeServer server) {
